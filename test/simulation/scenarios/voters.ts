@@ -191,10 +191,10 @@ export function allVoteUntilUpgradeIsFinished(): Promise<void> {
     const { layout, upgrade } = operator.node.service;
     const { regions } = await layout.agreed(optionsOf());
     await rejects(layout.plan(regions, { ...optionsOf(), voting: 'balanced' }), { code: 'UPGRADE_NOT_READY' });
-    await operator.changeOnline({});
+    await operator.changeOnline({ add: 'us-3', remove: 'us-2' });
     deepStrictEqual((await votersOf(operator)).length, 4);
     await upgrade.finish(optionsOf({ timeoutMs: 10_000 }));
-    await operator.changeOnline({});
+    await operator.changeOnline({ add: 'us-4', remove: 'us-3' });
     deepStrictEqual(await votersOf(operator), ['us-1', 'eu-1', 'ap-1']);
   });
 }

@@ -3,6 +3,7 @@
 import type { StoreName } from '../../base/ids.ts';
 import { majoritySize, type Replica } from './by-distance.ts';
 import type { LayoutStore, PlacedRegion } from './layout.ts';
+import { haveSameStores } from './quorum.ts';
 
 /** Which stores are voters: all, or so few of the largest region that it has fewer than half of the votes. */
 export type Voting = 'all' | 'balanced';
@@ -18,13 +19,9 @@ export function voterNamesOf(regions: readonly PlacedRegion[]): readonly StoreNa
   return votersOf(regions).map(({ store }) => store);
 }
 
-export function votingOf(regions: readonly PlacedRegion[]): Voting {
-  return regions.some(({ nonVoters }) => nonVoters) ? 'balanced' : 'all';
-}
-
 /**
  * Returns the regions `after` with their voters, for a change from the layout `before`. Without `voting`, a balanced
- * layout stays balanced, and any other becomes so if that costs no tolerance of failed stores.
+ * layout stays balanced. Any other becomes so if its stores change, and that costs no tolerance of failed stores.
  */
 export function withVoters<Region extends PlacedRegion>(
   before: readonly PlacedRegion[],
@@ -35,8 +32,9 @@ export function withVoters<Region extends PlacedRegion>(
   const all = after.map(({ nonVoters: _nonVoters, ...region }) => region as Region);
   if (voting === 'all') return all;
   const balanced = balance(all, voterNamesOf(before), retired);
+  if (voting === 'balanced' || before.some(({ nonVoters }) => nonVoters)) return balanced;
   const isFree = toleratedFailures(balanced) >= Math.min(toleratedFailures(before), toleratedFailures(all));
-  return voting === 'balanced' || votingOf(before) === 'balanced' || isFree ? balanced : all;
+  return isFree && !haveSameStores(votersOf(before), votersOf(all)) ? balanced : all;
 }
 
 function toleratedFailures(regions: readonly PlacedRegion[]): number {

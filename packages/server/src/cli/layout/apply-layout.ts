@@ -102,6 +102,9 @@ export async function showPlan(
   const lines = [
     ...planLines(plan, assessCluster(plannedRegions, namespaces, plan.voters?.after), out),
     ...voterLines(plan, plannedRegions.flatMap(({ stores }) => stores).length),
+    ...(wanted?.voting === 'balanced' && plannedRegions.length < 3
+      ? ['All stores vote, because balancing needs three regions.']
+      : []),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
     ...(await oldCopyWarnings(client)).map((line) => out('yellow', line)),
     ...latency.flatMap((one) => latencyLines(one, out)),

@@ -7,6 +7,7 @@ import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
+import { BALANCE_COMMAND } from './voter-lines.ts';
 
 interface Region {
   readonly name: string;
@@ -92,10 +93,9 @@ function remedyForMetadata(regions: readonly Region[], hasVoters: boolean): stri
   const { name, stores } = regions.reduce((one, other) => (other.stores.length > one.stores.length ? other : one));
   const total = regions.reduce((sum, region) => sum + region.stores.length, 0);
   const where = regions.length === 2 ? 'in a third region' : `outside ${name}`;
-  const action =
-    hasVoters && regions.length > 2
-      ? 'Give it fewer than half of the votes: meridian layout apply --voters balanced'
-      : `Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
+  const action = hasVoters
+    ? `${regions.length === 2 ? 'Add a store in a third region, and give' : 'Give'} ${name} fewer than half of the votes: ${BALANCE_COMMAND}`
+    : `Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
   return `While ${name} is down, you cannot revoke tokens, change namespaces or retire a store, because it has ${stores.length} of the ${total} stores. ${action}`;
 }
 

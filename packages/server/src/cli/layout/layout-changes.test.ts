@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
+import { MeridianClient } from '@meridian/client/client';
 import type { LayoutChange, LayoutPlan } from '@meridian/client/types';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { layoutOf, optionsOf, type TestCluster } from '../../node/cluster.testing.ts';
@@ -93,7 +94,7 @@ describe('the voters for the metadata', () => {
     atEachQuestion(untilStable);
     const offered = (await meridian(['layout', 'plan'])).out;
     expect(offered).toContain(
-      '4 of the 6 stores. Give it fewer than half of the votes: meridian layout apply --voters balanced',
+      '4 of the 6 stores. Give us fewer than half of the votes: meridian layout apply --voters balanced',
     );
     expect(offered).toMatch(/only us-1, eu-1, ap-1 would vote.* 2 voters are down, instead of 3 stores/);
 
@@ -102,8 +103,28 @@ describe('the voters for the metadata', () => {
     expect((await meridian(['layout', 'show'])).out.match(/no vote on metadata/g)).toHaveLength(3);
     expect((await meridian(['layout', 'apply', '--voters', 'balanced'])).out).toContain('has this layout already');
 
+    const client = new MeridianClient({ endpoint: node.endpoint });
+    const edited = { ...(await client.layout()), voters: ['us-2', 'eu-1', 'ap-1'] };
+    await expect(client.planLayout(edited)).rejects.toThrow('"voters" cannot be edited');
+
     expect((await meridian(['layout', 'apply', '--voters', 'all', '--yes'])).code).toBe(0);
     expect(JSON.parse((await meridian(['layout', 'show', '--json'])).out).voters).toHaveLength(6);
+  });
+
+  it('are named when one is retired, and when most are down', async () => {
+    await node.reset({ regions: { us: 3, eu: 1, ap: 1 }, httpAddress: '127.0.0.1:1' });
+    atEachQuestion(untilStable);
+    const balance = ['layout', 'apply', '--voters', 'balanced', '--yes'];
+    const crash = (store: string) =>
+      onCluster((cluster) => {
+        cluster.crash(store);
+        return cluster.settle();
+      });
+    await meridian(balance);
+    await crash('eu-1');
+    expect((await meridian(['layout', 'retire', 'eu-1', '--yes'])).out).toMatch(/eu-1 still counts.*remove it/);
+    await crash('ap-1');
+    expect((await meridian(['namespace', 'create', 'more'])).err).toContain('Unreachable: eu-1, ap-1.');
   });
 });
 

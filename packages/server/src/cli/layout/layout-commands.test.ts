@@ -226,7 +226,7 @@ describe('layout retire', () => {
     const { code, out, err } = await meridian(['layout', 'retire', 'us-east-2', '--yes']);
     expect([code, err]).toEqual([0, '']);
     expect(out).toBe(
-      'Retired the store us-east-2. The other stores no longer wait for it before they remove tombstones.\n',
+      'Retired the store us-east-2. The other stores no longer wait for it before they remove tombstones. But the retired us-east-2 still counts among the 3 voters for the metadata. Replace the store, or remove it from the layout.\n',
     );
     expect((await meridian(['status'])).out).toContain('retired: us-east-2');
   });

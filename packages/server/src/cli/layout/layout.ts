@@ -12,6 +12,7 @@ import { printLine, styles } from '../output/print.ts';
 import { printOutcome } from '../output/results.ts';
 import { type Column, table } from '../output/table.ts';
 import { type PlanFlags, readRegionsFromFile, showPlan, wantedLayout } from './apply-layout.ts';
+import { retiredVoterAdvice } from './voter-lines.ts';
 
 type ConfirmedFlags = ClientFlags & ConfirmFlags;
 
@@ -93,7 +94,8 @@ export async function retire(store: string, flags: ConfirmedFlags, dependencies:
   const question = `Retire the store ${store}? Writes that it has not replicated will be missing until the store comes back.`;
   await confirm(question, flags, dependencies);
   const layout = await clientOf(flags, dependencies).retireStore(store);
-  const line = `Retired the store ${store}. The other stores no longer wait for it before they remove tombstones.`;
+  const advice = retiredVoterAdvice(layout);
+  const line = `Retired the store ${store}. The other stores no longer wait for it before they remove tombstones.${advice ? ` But ${advice.join('. ')}` : ''}`;
   await printOutcome(line, layout, flags, dependencies);
 }
 

@@ -1,10 +1,11 @@
-// Describes the voters for the metadata in a layout plan: who votes, and at what price.
+// Describes the voters for the metadata: who votes after a layout change and at what price, and which are missing.
 
 import { namesText, plural } from '@meridian/client/reports/figures';
-import type { LayoutPlan } from '@meridian/client/types';
+import type { LayoutInfo, LayoutPlan } from '@meridian/client/types';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 
 const NAMES_MAX = 7;
+export const BALANCE_COMMAND = 'meridian layout apply --voters balanced';
 
 /** Says nothing if all stores vote, and nothing else is on offer. `storeCount` is that of the new layout. */
 export function voterLines({ voters }: LayoutPlan, storeCount: number): readonly string[] {
@@ -19,6 +20,29 @@ export function voterLines({ voters }: LayoutPlan, storeCount: number): readonly
       `With --voters balanced, only ${namesText(balanced, NAMES_MAX)} would vote. ${priceOf(balanced, storeCount)}`,
     ];
   return [];
+}
+
+/** A retired store keeps its vote until the next layout change, so the metadata survives one failure fewer. */
+export function retiredVoterAdvice({
+  regions,
+  voters = [],
+  retired,
+}: LayoutInfo): readonly [line: string, remedy: string] | undefined {
+  const isRetired = (name: string): boolean =>
+    retired.some(({ store, returnedAs }) => store === name && returnedAs === null);
+  const absent = voters.filter(isRetired);
+  if (absent.length === 0) return undefined;
+  const hasSuccessor = regions.some(
+    ({ stores }) =>
+      stores.some(({ name }) => absent.includes(name)) &&
+      stores.some(({ name }) => !voters.includes(name) && !isRetired(name)),
+  );
+  return [
+    `the retired ${namesText(absent, NAMES_MAX)} still ${absent.length === 1 ? 'counts' : 'count'} among the ${voters.length} voters for the metadata`,
+    hasSuccessor
+      ? `Move the vote to another store now: ${BALANCE_COMMAND}`
+      : 'Replace the store, or remove it from the layout.',
+  ];
 }
 
 function priceOf(voters: readonly string[], storeCount: number): string {

@@ -60,6 +60,24 @@ it('blames no link for a node that is down, and no secret that the directory lac
   expect(complaintsAbout({ health: { peers: [{ node: 'us-3', reachable: false }] }, cluster })).toBe('');
 });
 
+it.each([
+  [['us-1', 'us-3', 'us-4'], [], /^wrong .* 2 of the 3 voters are down: us-3, us-4/],
+  [['us-1', 'us-2', 'us-4'], ['us-4'], /^advice the retired us-4 still counts .*--voters balanced/],
+  [['us-1', 'us-2', 'us-3'], [], /^ok .*metadata: it survives/],
+])('judges the metadata by the voters %j, of which %j are retired, while two nodes are up', (voters, retired, text) => {
+  const names = ['us-1', 'us-2', 'us-3', 'us-4'];
+  const stores = names.map((name) => ({ name, zone: name }));
+  const layout = {
+    regions: [{ name: 'us', stores, nodes: names.map((name) => ({ name, store: name, peer: `${name}:1` })) }],
+    voters,
+    retired: retired.map((store) => ({ store, returnedAs: null })),
+  };
+  const nodes = ['us-1', 'us-2'].map((name) => ({ name, health: HEALTH, machine: MACHINE, aheadMs: [0, 0] }));
+  const seen = { health: HEALTH, regions: [], nodes, agreed: { layout, namespaces: [] }, nowMs: 0 };
+  const finding = runChecks(seen as unknown as Examination).find(({ check }) => check === 'survival');
+  expect([finding?.verdict, ...Object.values(finding ?? {}).slice(2)].join(' ')).toMatch(text);
+});
+
 it('does not advise the only store of a cluster to wait for peers', () => {
   expect(complaintsAbout({ machine: { emptyNodesWait: false }, zones: ['a'] })).not.toContain('new disks');
 });

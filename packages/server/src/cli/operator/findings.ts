@@ -5,9 +5,10 @@ import { bytesText, countText, durationText, namesText, plural } from '@meridian
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
-import { assessCluster, missingZoneWarnings } from '../layout/fault-tolerance.ts';
+import { assessCluster, assessFaultTolerance, missingZoneWarnings } from '../layout/fault-tolerance.ts';
 import { estimateLatency, type LatencyEstimate, latencyText, placementAdviceLines } from '../layout/latency.ts';
 import { extractRoundTrips } from '../layout/round-trips.ts';
+import { retiredVoterAdvice } from '../layout/voter-lines.ts';
 import { adviceOnIdleCores } from './idle-cores.ts';
 
 /** One node's responses, or the reason why it did not respond. */
@@ -330,7 +331,7 @@ function zoneFindings({ agreed }: Examination): readonly CheckResult[] {
   ];
 }
 
-function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
+function survivalFindings({ agreed, nodes }: Examination): readonly CheckResult[] {
   if (typeof agreed === 'string')
     return [
       wrong(
@@ -343,9 +344,37 @@ function survivalFindings({ agreed }: Examination): readonly CheckResult[] {
     regions.length >= 3
       ? 'Place the namespace in three regions, each with fewer than half of its replicas: meridian namespace create NAME --update --placement …'
       : 'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
-  return assessCluster(regions, agreed.namespaces, voters).map(({ line, hasAvoidableRisk, remedy = general }) =>
-    hasAvoidableRisk ? advice(line, remedy) : ok(line),
-  );
+  const ofVoters = missingVoterFinding(agreed.layout, nodes);
+  const risks = ofVoters
+    ? assessFaultTolerance(regions, agreed.namespaces)
+    : assessCluster(regions, agreed.namespaces, voters);
+  return [
+    ...(ofVoters ? [ofVoters] : []),
+    ...risks.map(({ line, hasAvoidableRisk, remedy = general }) =>
+      hasAvoidableRisk ? advice(line, remedy) : ok(line),
+    ),
+  ];
+}
+
+/** What the metadata would survive is beside the point while voters are missing. */
+function missingVoterFinding(layout: LayoutInfo, nodes: readonly ExaminedNode[]): CheckResult | undefined {
+  const { regions, voters = [] } = layout;
+  if (voters.length === 0) return undefined;
+  // This machine may not reach a node that the others do reach.
+  const isUp = (node: string): boolean =>
+    nodes.some(
+      ({ name, health }) =>
+        health && (name === node || health.peers.some((peer) => peer.node === node && peer.reachable)),
+    );
+  const upStores = regions.flatMap((region) => region.nodes.filter(({ name }) => isUp(name)).map(({ store }) => store));
+  const down = voters.filter((store) => !upStores.includes(store));
+  if (2 * down.length >= voters.length)
+    return wrong(
+      `tokens, namespaces and the layout cannot be changed, because ${down.length} of the ${voters.length} voters are down: ${down.join(', ')}`,
+      'Start them, with an empty store if the data is lost.',
+    );
+  const ofRetired = retiredVoterAdvice(layout);
+  return ofRetired && advice(...ofRetired);
 }
 
 /**

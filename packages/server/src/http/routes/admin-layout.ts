@@ -212,8 +212,8 @@ function putLayoutRoute(app: App, http: HttpContext): void {
           `The layout has version ${version}, not ${expectedVersion}. Read it again before you change it.`,
           { version },
         );
-      const { voting } = request.body;
-      await service.layout.change(parseRequestedRegions(request.body), version, { ...options, voting });
+      const { voting, voters: echoedVoters } = request.body;
+      await service.layout.change(parseRequestedRegions(request.body), version, { ...options, voting, echoedVoters });
       return { ...layoutResponse(await service.layout.agreed(options)), status: 202 };
     },
   });

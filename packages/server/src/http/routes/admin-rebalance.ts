@@ -148,7 +148,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
     respond: async (service, requestOptions, request) => {
       const { body } = request;
       const { dryRun = true, layout, action } = body;
-      const options = { ...requestOptions, voting: layout?.voting };
+      const options = { ...requestOptions, voting: layout?.voting, echoedVoters: layout?.voters };
       if (action !== undefined) {
         if (Object.keys(body).length > 1)
           throw invalidBody('Send "action" without other fields: it applies to the layout change in progress.');

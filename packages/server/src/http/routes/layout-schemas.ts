@@ -100,9 +100,11 @@ export const RequestedLayout = model(
       stringEnum(['all', 'balanced'], {
         description:
           'Which stores vote on the metadata. `balanced` leaves each of three or more regions fewer than half of the ' +
-          'votes. That is the default if it is in effect already, or tolerates as many failed stores. Since 0.11.0.',
+          'votes. That is the default if it is in effect already, or if the stores change and it tolerates as many ' +
+          'failed ones. Since 0.11.0.',
       }),
     ),
+    voters: Type.Optional(Type.Array(Type.String(), { description: 'If present, these must be the current voters.' })),
   },
   {
     description: 'The new layout, in the format of `GET /admin/layout`. Other fields are ignored.',

@@ -24,7 +24,7 @@ import type { NodeContext } from '../store/context.ts';
 import { type LackingStoresContext, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import type { LayoutAgreement } from './layout-agreement.ts';
 import { rejectStranded } from './stranded-namespaces.ts';
-import { chooseVoters, describeVoters, type VoterContext } from './voter-choice.ts';
+import { chooseVoters, describeVoters, rejectEditedVoters, type VoterContext } from './voter-choice.ts';
 
 type Dependencies = LackingStoresContext &
   VoterContext &
@@ -57,6 +57,7 @@ export async function planChange(
       { version },
     );
   const before = snapshotPlacement(context);
+  rejectEditedVoters(before.layout.regions, options.echoedVoters);
   const requestedRegions = regions && validateAndCompleteRegions(context, regions);
   await countRecentWrites(context, Math.min(COUNTING_MS_MAX, options.timeoutMs / 2));
   const namespaces = await measureNamespaces(context);

@@ -1,6 +1,6 @@
 // Decides which stores vote on the metadata after a layout change. The plan and the change itself both use this.
 
-import { MeridianError } from '@meridian/core/base/errors';
+import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import { type Voting, voterNamesOf, withVoters } from '@meridian/core/cluster/placement/voters';
@@ -34,6 +34,14 @@ export async function chooseVoters<Region extends PlacedRegion>(
       { stores: absent },
     );
   return regions;
+}
+
+/** Otherwise the edit would be dropped without a word. @throws INVALID_BODY */
+export function rejectEditedVoters(regions: readonly PlacedRegion[], echoed: readonly string[] | undefined): void {
+  if (echoed && echoed.toSorted().join() !== voterNamesOf(regions).toSorted().join())
+    throw invalidBody(
+      '"voters" cannot be edited. Omit it, and send "voting": "all" or "balanced" to change the voters.',
+    );
 }
 
 /** `after` is a result of `chooseVoters`. */

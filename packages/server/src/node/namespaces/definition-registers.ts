@@ -15,7 +15,7 @@ import type { Strong } from '../strong/strong.ts';
 import { broadcastDefinition } from './broadcast-definition.ts';
 import { buildChosenValueRow } from './chosen-rows.ts';
 
-type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers'>;
+type Dependencies = Pick<NodeContext, 'calls' | 'catalog' | 'clock' | 'localStore' | 'peers' | 'self'>;
 
 /**
  * Reads and changes the definitions in the catalog: a namespace, the layout, or the tokens and roles. Each is a
@@ -38,11 +38,21 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   async refresh(name: string, options: RequestOptions): Promise<ChosenDefinition<Stored>> {
     const { requestId, deadline } = startRequest(this.#context.clock, options);
     const key = definitionKey(name);
-    const { value, readEvidence } = await this.#registers.read(key, requestId, deadline);
+    const { value, readEvidence } = await this.#registers.read(key, requestId, deadline).catch(this.#nameMissingVoters);
     const isNew = (value?.version ?? 0) > (this.#context.catalog.chosenDefinition(name)?.version ?? 0);
     if (isNew && readEvidence?.ballot) void this.#saveUnlessVoter(buildChosenValueRow(key, readEvidence.ballot, value));
     return this.#learn(name, value);
   }
+
+  /** The error names regions, whose other stores may well be up. */
+  readonly #nameMissingVoters = (error: unknown): never => {
+    if (!(error instanceof MeridianError) || error.code !== 'QUORUM_UNAVAILABLE') throw error;
+    const { catalog, peers, self } = this.#context;
+    const down = catalog.voters.flatMap(({ store }) => (store === self.store || peers.isStoreLive(store) ? [] : store));
+    if (down.length === 0) throw error;
+    const detail = `Changes of namespaces, tokens and the layout need a majority of the voting stores. Unreachable: ${down.join(', ')}.`;
+    throw new MeridianError(error.code, `${error.message} ${detail}`, error.figures);
+  };
 
   /**
    * A store that does not vote gets nothing from Paxos. After a restart in isolation, it must still reject a revoked

@@ -75,6 +75,8 @@ export const LAYOUT_PERMISSIONS: PermissionRules<LayoutService> = {
 export interface VotingOption {
   /** Which stores vote on the metadata in the new layout. `withVoters` has the default. */
   readonly voting?: Voting | undefined;
+  /** The voters in a layout that was read and is written back. They cannot be edited. */
+  readonly echoedVoters?: readonly string[] | undefined;
 }
 
 /** The result of `startAlone`. */

@@ -1,6 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId, StoreName } from '@meridian/core/base/ids';
 import {
+  agreedVoters,
   effectivePlacement,
   type LayoutDefinition,
   withChangeCancelled,
@@ -228,7 +229,7 @@ export class LayoutChanges {
     );
     if (advancedLayout)
       this.#context.log.info(
-        { event: 'layout.change_advanced', phase: advancedLayout.running?.phase },
+        { event: 'layout.change_advanced', phase: advancedLayout.running?.phase, voters: agreedVoters(advancedLayout) },
         'the layout change has advanced to its next phase',
       );
     return { pauseMs: PAUSE_AFTER_ADVANCE_MS };

@@ -5,7 +5,6 @@ import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import { type DataSize, roundSize, sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { votingOf } from '@meridian/core/cluster/placement/voters';
 import type { DefinitionRegisters } from '../../namespaces/definition-registers.ts';
 import { pollUntil } from '../../runtime/timing.ts';
 import type {
@@ -110,12 +109,7 @@ export class LayoutRequests implements LayoutService {
     regions: readonly PlacedRegion[] | undefined,
     options: RequestOptions & VotingOption,
   ): Promise<LayoutPlanResult> {
-    return planChange(this.#context, this.#agreement, regions, regions ? options : this.#forRebalance(options));
-  }
-
-  /** A rebalance does not change the number of voters. */
-  #forRebalance(options: RequestOptions): RequestOptions & VotingOption {
-    return { ...options, voting: votingOf(this.#context.placement.layout.regions) };
+    return planChange(this.#context, this.#agreement, regions, options);
   }
 
   /**
@@ -126,9 +120,8 @@ export class LayoutRequests implements LayoutService {
   async change(
     requestedRegions: readonly RequestedRegion[] | undefined,
     version: number,
-    givenOptions: RequestOptions & VotingOption,
+    options: RequestOptions & VotingOption,
   ): Promise<LayoutChangeStatus> {
-    const options = requestedRegions ? givenOptions : this.#forRebalance(givenOptions);
     // Plan the change first, because the planner rejects an impossible change and gives the reason.
     const { moves } = await planChange(this.#context, this.#agreement, requestedRegions, options);
     const { regions: currentRegions } = this.#context.placement.layout;
