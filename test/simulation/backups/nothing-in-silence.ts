@@ -65,6 +65,8 @@ async function rebuild(former: Operator, source: BackupSource, seed: number): Pr
   operator.tell = (line) => former.tell(line);
   await operator.wait(former.cluster.time.nowMs);
   await operator.heal();
+  // A new cluster defines `default` before it agrees on its layout. That change must not be taken for the restore's.
+  await operator.must(({ service }) => service.layout.agreed(operator.requests.options('strong')));
   const intrude = async (): Promise<void> => {
     const name = random.pick(NAMES);
     if (!settingsOf(operator).has(name)) {
