@@ -25,7 +25,9 @@ function demoArguments(command: string): string[] {
   );
 }
 
-it('the commands of docs/tour.md print what the page shows, and leave the demo healthy', { timeout: 600_000 }, async () => {
+it('the commands of docs/tour.md print what the page shows, and leave the demo healthy', {
+  timeout: 600_000,
+}, async () => {
   for (const program of ['curl', 'redis-server'] as const) requireSystemPackage(program);
   const directory = await mkdtemp(join(tmpdir(), 'meridian-tour-'));
   // As root, PostgreSQL runs as another user.
