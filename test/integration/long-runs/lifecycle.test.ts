@@ -56,7 +56,7 @@ describe('one node', () => {
       expect(second.stderr).toEqual([
         `meridian: the store at ${other.storeDirectory('us-1')} is in use by another process: stop that process, or use another directory`,
       ]);
-      expect(second.stdout).toEqual([]);
+      expect(second.stdout.map((line) => JSON.parse(line).event)).toEqual(['node.start_aborted']);
     } finally {
       await other.remove();
     }

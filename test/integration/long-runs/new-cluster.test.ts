@@ -32,11 +32,11 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   const findings = async (...args: string[]) =>
     (await meridian('doctor', '--json', ...args)).stdout.map((line) => JSON.parse(line));
   const ofCluster = ({ check }: { check: string }) => !['disks', 'open files'].includes(check);
-  const untilWell = (...advice: string[]) =>
+  const untilWell = () =>
     eventually(
       async () => {
         const found = (await findings()).filter(ofCluster);
-        expect(found.filter(({ verdict }) => verdict !== 'ok').map(({ text }) => text)).toEqual(advice);
+        expect(found.filter(({ verdict }) => verdict !== 'ok').map(({ text }) => text)).toEqual([]);
         return found.some(({ check }) => check === 'survival');
       },
       { what: 'a cluster that is well', everyMs: 1_000, withinMs: 90_000 },
@@ -69,9 +69,8 @@ it('goes from init to three secure regions with backups, checks them, and adds a
   await nodes.get('eu-2')?.waitFor('a first line', () => nodes.get('eu-2')?.events().length !== 0);
   const applied = await meridian('layout', 'apply', 'cluster.yaml', '--yes');
   expect(applied.code, applied.stderr.join('\n')).toBe(0);
-  await untilWell(
-    "the cluster's metadata: it survives the loss of any one store or zone, but losing the region eu makes it unavailable",
-  );
+  expect(applied.stdout.join('\n')).toContain('Only us-1, eu-1, ap-1 will vote');
+  await untilWell();
   expect((await meridian('get', 'private-key', '--consistency', 'quorum')).stdout.join()).toContain('private-value');
 
   await meridian('token', 'create', 'cart', '--role', 'admin', '--expires', '2d');
