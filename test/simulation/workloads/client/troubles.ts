@@ -20,6 +20,8 @@ export class Troubles {
   readonly #underWay: Promise<unknown>[] = [];
   /** Requests that arrive only after all calls have ended. */
   readonly #stuck: Exchange[] = [];
+  /** The shared requests that a gateway has forwarded and then rejected. */
+  readonly #rejectedBodies: string[] = [];
 
   constructor(cluster: SimulatedCluster, random: SeededRandom) {
     this.#cluster = cluster;
@@ -29,8 +31,13 @@ export class Troubles {
   any(exchange: Exchange): Promise<Response> {
     const { deliver, request } = exchange;
     // A gateway may reject a response too. For other requests, and behind a load balancer, that is a known limitation.
-    if (isOuterRequest(request) && request.url.origin !== BALANCER && this.#random.chance(0.3))
+    if (isOuterRequest(request) && request.url.origin !== BALANCER && this.#random.chance(0.3)) {
+      this.#rejectedBodies.push(String(request.body));
       return deliver().then(() => new Response('', { status: 403 }));
+    }
+    // So is a resend of such a write that is held up until its node has restarted.
+    const [writeId] = /write-id=[\w.]+/.exec(request.headers.accept ?? '') ?? [];
+    if (writeId && this.#rejectedBodies.some((body) => body.includes(writeId))) return deliver();
     return this.#random.pick<() => Promise<Response>>([
       () => this.#noResponse(),
       () => deliver().then(() => this.#noResponse()),
