@@ -37,7 +37,7 @@ export async function replaceDisks(play: Rehearsal, nodes: readonly string[], ha
 /** All stores must be empty, and their nodes stopped. */
 export async function restoreEverything(play: Rehearsal): Promise<void> {
   for (const line of new Section('operations/runbooks.md', 'A lost cluster').commands()) {
-    if (line.startsWith('meridian serve')) await play.start(...play.cluster.nodes);
+    if (line.startsWith('meridian serve')) await play.start(...play.cluster.nodes).then(() => play.filled());
     // On a busy machine, nodes that have just started count as slow for a while.
     else if (line.startsWith('meridian status')) await play.until(line);
     else await play.run(line);
