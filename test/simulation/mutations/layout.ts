@@ -103,6 +103,11 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
         find: 'if (records.length > 0) await confirm(context, records);',
         replacement: '',
       },
+      {
+        file: 'packages/server/src/node/layout/rebalance/cleaning.ts',
+        find: 'requireReplicas(context, remainingRows);',
+        replacement: '',
+      },
     ],
     foundBy: scenario('layout', 'newReplicaLosesDiskBeforeCleaning'),
   },

@@ -77,13 +77,21 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'restart-doubles-bootstrap': {
     rule: 'a new disk that has read all stores claims all surviving writes of its lost disk',
-    edits: [{ file: `${NODE}/store/bootstrap/bootstrap.ts`, find: '(hasReadAll ?', replacement: '(false ?' }],
+    edits: [
+      { file: `${NODE}/store/bootstrap/bootstrap.ts`, find: '(hasReadAll ?', replacement: '(false ?' },
+      // The claims that the store has saved from its sources would make up for it.
+      {
+        file: `${NODE}/store/bootstrap/source-claims.ts`,
+        find: 'readEntry(metadata)[source] ?? []',
+        replacement: '[]',
+      },
+    ],
     foundBy: scenario('lost-disk', 'newDiskRestartsInBootstrap'),
   },
   'record-of-retired-kept': {
-    rule: 'a new disk keeps no deleted record that it has copied from a retired store',
+    rule: 'a new disk keeps no deleted record that it has copied from a retired or rolled-back store',
     edits: [{ file: `${NODE}/gc/gc.ts`, find: ' || mayHaveCopiedDeleted', replacement: '' }],
-    foundBy: scenario('retirement', 'secondDiskIsLostBesideRetiredStore'),
+    foundBy: scenario('old-copies', 'newDiskReadsSnapshotOfCleanStore'),
   },
   'register-of-retired-kept': {
     rule: 'a new disk keeps no register of a retired store that may have been deleted',

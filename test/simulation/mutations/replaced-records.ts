@@ -138,6 +138,8 @@ export const REPLACED_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
         find: "this.#ownWritesIntactUpTo = NO_SEQUENCE;\n    const warning = 'an operator",
         replacement: "const warning = 'an operator",
       },
+      // Otherwise the refill merges the newer values of the keys that it has, whatever it claims.
+      { file: `${NODE}/store/rows/merge-rows.ts`, find: ' || isCopying ?', replacement: ' || (isCopying && !local) ?' },
     ],
     foundBy: scenario('replaced-records', 'oldRecordsComeBack'),
   },

@@ -150,7 +150,7 @@ export function aSlidingWindowOnBusyNodes(): Promise<void> {
       const counts: unknown[] = [];
       const ms = await msOf(cluster, async () => counts.push(...(await Promise.all(NODES.flatMap(burst)))));
       deepStrictEqual(new Set(counts), new Set(times(60, (at) => at + 1)));
-      ok(ms < 4_000, `round ${round} takes ${ms} ms`);
+      ok(ms < 3_700, `round ${round} takes ${ms} ms`);
     }
   });
 }
