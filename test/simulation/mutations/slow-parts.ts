@@ -57,6 +57,17 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('slow-parts', 'replacedMeetingNodeStopsCompeting'),
   },
+  'misdirected-transaction-runs': {
+    rule: 'a node hands back what a badly linked node sends to it instead of the meeting node',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/transactions/transaction-routing.ts',
+        find: 'linkGradeOf(sender) !== WELL &&',
+        replacement: 'false &&',
+      },
+    ],
+    foundBy: scenario('half-broken-links', 'badlyLinkedNodeGetsNoSecondMeetingNode'),
+  },
   'replaced-meeting-node-resolves-again': {
     rule: 'a queued clean-up is skipped if another node has done it',
     edits: [

@@ -118,6 +118,29 @@ export function badlyLinkedNodeWaitsForMeetingNode(): Promise<void> {
   });
 }
 
+/** It has long lost the meeting node, and chooses another. If that node ran its transaction, the two would compete. */
+export function badlyLinkedNodeGetsNoSecondMeetingNode(): Promise<void> {
+  return besideLateNode(async (cluster) => {
+    const { time } = cluster;
+    const transfer = (node: string) => transact(cluster, node, [add('counter', -1), add('other', 1)]);
+    let proposals = 0;
+    cluster.passes = (from, _to, message) => {
+      if (from === 'us-2' && isAccept(message)) proposals += 1;
+      return true;
+    };
+    cluster.split('us-1', 'us-3');
+    const late: Promise<unknown>[] = [];
+    for (const endMs = time.nowMs + PHASE_MS; time.nowMs < endMs; await time.sleep(400)) {
+      late.push(codeOf(transfer('us-3')));
+      await Promise.all(['us-1', 'us-2'].map(transfer));
+    }
+    equal(proposals, 0, 'us-2 has interrupted the meeting node');
+    cluster.heal();
+    await Promise.all(late);
+    await transfer('us-3');
+  });
+}
+
 /** It cannot tell that the meeting node is dead, and must not spend all of a write's time waiting for it. */
 export function badlyLinkedNodeOutlivesMeetingNode(): Promise<void> {
   return besideLateNode(async (cluster) => {
