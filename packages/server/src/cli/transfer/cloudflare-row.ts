@@ -28,7 +28,8 @@ export function cloudflareFields(
     return { problem: '"expiration_ttl" must be a number of seconds above 0.' };
   if (base64 && !(value.length % 4 === 0 && BASE64.test(value)))
     return { problem: '"base64" is true, but "value" is not padded base64.' };
-  const expiresAt = expiration === null ? undefined : new Date(1_000 * expiration).toISOString();
+  // Cloudflare accepts no time in the past, so 0 can only be an exporter's way to say "never".
+  const expiresAt = expiration ? new Date(1_000 * expiration).toISOString() : undefined;
   const fields = {
     value,
     ...(base64 && { encoding: 'base64', contentType: 'application/octet-stream' }),

@@ -120,6 +120,7 @@ describe("import of Cloudflare KV's bulk format", () => {
       { key: 'image', value: '/wAB', base64: true, metadata: { owner: 'ada' } },
       { key: 'text', value: '/wAB', base64: false, expiration },
       { key: 'short', value: 'x', expiration_ttl: 600, expiration },
+      { key: 'forever', value: 'x', expiration: 0 },
     ]);
     expect(code).toBe(0);
     expect(err).toContain('"metadata" is not imported');
@@ -131,10 +132,11 @@ describe("import of Cloudflare KV's bulk format", () => {
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line) as { key: string; expiresAt?: string });
-    expect(Object.fromEntries(rows.map(({ key, expiresAt }) => [key, expiresAt?.slice(0, 16)]))).toEqual({
+    expect(Object.fromEntries(rows.map(({ key, expiresAt }) => [key, expiresAt?.slice(0, 16)]))).toStrictEqual({
       image: undefined,
       text: '2026-06-01T00:00',
       short: '2026-01-01T00:10',
+      forever: undefined,
     });
   });
 
