@@ -383,6 +383,7 @@ describe('the console of the demo', () => {
     await demo.client('us-east').putNamespace('european', { placement: { 'eu-central': 1 } });
     const page = await open(demo.urls['us-east']);
     await page.getByText('us-east-1 holds all keys').waitFor();
+    expect(await page.getByText('Each arc shows').isVisible()).toBe(false);
     await page.getByLabel('Show the rings of').selectOption('european');
     await page.getByRole('figure', { name: 'Ring of us-east' }).getByText('0 replicas').waitFor();
     await page.getByText('eu-central-1 holds all keys').waitFor();
@@ -404,6 +405,7 @@ describe('the console of the demo', () => {
       route.fulfill({ json: { partitions: 1_024, regions: [{ name: 'us', stores }] } }),
     );
     await button(page, 'us-0 0.2% → 0%').waitFor();
+    expect(await page.getByText('Each arc shows').isVisible()).toBe(true);
     const arcs = page.locator('.arcs', { hasText: /^us-1$/ });
     expect((await arcs.getAttribute('d'))?.match(/M/g)).toHaveLength(1);
     await button(page, 'us-1 2.9% → 3.1%').click();

@@ -19,7 +19,7 @@ export function RingSection({ connection, namespaces, layout }: RingSectionProps
   return (
     <section>
       <h2>Rings</h2>
-      <p class="hint">
+      <p class="hint ring-legend">
         Each arc shows the partitions whose first replica is on one store. Percentages count all of a store's replicas.
         Click a store to see where its partitions are on the hash ring.
       </p>
