@@ -68,6 +68,17 @@ export const SLOW_PART_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('half-broken-links', 'badlyLinkedNodeGetsNoSecondMeetingNode'),
   },
+  'key-cools-behind-bad-links': {
+    rule: 'a key stays hot at a badly linked node that keeps using it',
+    edits: [
+      {
+        file: 'packages/server/src/node/strong/contention/hot-keys.ts',
+        find: 'if (peers.ownHealth.links !== WELL) heat.hotAtMs = nowMs;',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('half-broken-links', 'badlyLinkedNodeKeepsItsKeyHot'),
+  },
   'replaced-meeting-node-resolves-again': {
     rule: 'a queued clean-up is skipped if another node has done it',
     edits: [

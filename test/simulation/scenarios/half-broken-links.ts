@@ -1,6 +1,7 @@
 // Links that are late, or carry small messages, stand still at a large one, and are then connected anew.
 
 import { equal, ok } from 'node:assert';
+import { DECIDED } from '@meridian/core/protocol/messages';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
@@ -138,6 +139,21 @@ export function badlyLinkedNodeGetsNoSecondMeetingNode(): Promise<void> {
     cluster.heal();
     await Promise.all(late);
     await transfer('us-3');
+  });
+}
+
+/** It misses the notices that keep the key hot. If the key cooled down there, it would make its writes itself. */
+export function badlyLinkedNodeKeepsItsKeyHot(): Promise<void> {
+  return besideLateNode(async (cluster) => {
+    const { time } = cluster;
+    let proposals = 0;
+    cluster.passes = (from, to, message) => {
+      if (from === 'us-3' && (isPrepare(message) || isAccept(message))) proposals += 1;
+      return to !== 'us-3' || message[0] !== DECIDED;
+    };
+    for (const endMs = time.nowMs + PHASE_MS; time.nowMs < endMs; await time.sleep(400))
+      await Promise.all(['us-1', 'us-2', 'us-3'].map((node) => strongIncrement(cluster, node)));
+    equal(proposals, 0, 'us-3 has interrupted the meeting node');
   });
 }
 

@@ -133,7 +133,7 @@ export class HotKeys {
    * writes must go there too.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
-    const { catalog, clock, self, upgrade } = this.#context;
+    const { catalog, clock, peers, self, upgrade } = this.#context;
     if (!upgrade.isEnabled(USED_KEYS_SINCE)) return;
     const nowMs = clock.monotonicMs();
     const hot = keys.flatMap((key) => {
@@ -145,6 +145,8 @@ export class HotKeys {
     const isShared = sharedMs > 0;
     for (const { key, heat } of hot) {
       heat.users.shareUntil(nowMs + sharedMs);
+      // A node with bad links misses the notices that keep a key hot, and would then compete with the meeting node.
+      if (peers.ownHealth.links !== WELL) heat.hotAtMs = nowMs;
       // When the key stops being shared, its meeting node moves to this region. The former meeting node must learn of
       // that, but ignores use notices unless the key is hot there. So announce the key as hot first.
       if (heat.lastUseNotice?.isShared && !isShared) this.markHot(key);
