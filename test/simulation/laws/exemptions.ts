@@ -117,7 +117,7 @@ export const EXEMPTIONS = {
     history: 'versions: put a=v1 at 0; put a=v2 at 1; put a=v3 at 2; merge b=v4 at 0; merge b=v5 at 1',
   },
   'conflict-written-out-twice': {
-    why: 'Replicas that each replace one version of the same conflict each write out the other versions.',
+    why: 'Puts that each replace one version of the same conflict each write out the other versions.',
     history: `versions: put a=v1 at 0; heal; merge b=v2 at 0; merge b=v3 at 1; merge b=v4 at 2; heal;
       update a=v5 at 0 valueContext; update a=v6 at 1 valueContext; update a=v7 at 2 valueContext`,
   },
@@ -145,6 +145,11 @@ export const EXEMPTIONS = {
     why: 'Who replaces one version of a conflict keeps the others as siblings, even against a concurrent delete.',
     history: `all: put a=v1 at 0; heal; merge a=v2 at 0; merge a=v3 at 1; heal; update b=v4 at 0 valueContext;
       delete at 1`,
+  },
+  'unfetched-value-outlives-delete': {
+    why: 'The siblings in which a replica keeps its increments for a value that it lacks outlive a concurrent delete.',
+    history: `counts: put a=v0 at 2; read at 2; update b=v1 at 2; save b=v2 at 0; heal; drain at 1; add at 0;
+      update b=v3 at 2 valueContext; read at 2 valueContext; save a=v4 at 0`,
   },
   'unclear-count-outlives-delete': {
     why: 'The sibling that a put leaves in an object with too many counts outlives a delete by the same client.',

@@ -18,6 +18,7 @@ interface Scene {
 const shows = (values: readonly Value[], fact: Fact) => values.some(({ body }) => holds(body, fact));
 const hasConflict = ({ values }: View) => values.some(({ conflicts }) => conflicts.length > 0);
 const areConcurrent = (one: Write, other: Write) => one !== other && !one.saw.has(other) && !other.saw.has(one);
+const isIncrement = ({ facts }: Write) => facts[0]?.by !== undefined;
 const isAheadOfStore = ({ saw, met }: Write) => !saw.isSubsetOf(met);
 
 /** Judges what one replica shows by laws 2 to 6. `exemptions.ts` says what each exemption means. */
@@ -76,10 +77,7 @@ export class Judge {
 
   #repeatedVersions(): number {
     const splitting = this.#wholes.filter(({ isPart, before }) => isPart && hasConflict(before));
-    const repeating = splitting.filter((one, at) =>
-      splitting.slice(0, at).some((other) => !one.met.has(other) && !other.met.has(one)),
-    );
-    return repeating.reduce((sum, { before }) => sum + before.values.length - 1, 0);
+    return splitting.slice(1).reduce((sum, { before }) => sum + before.values.length - 1, 0);
   }
 
   *#complaintsAbout(fact: WrittenFact): Complaints {
@@ -158,7 +156,6 @@ export class Judge {
 
   /** Whether a put has read a count while the object had too many, and has missed both a put that replaced those and a later increment. */
   #missesNarrowing(put: Write): boolean {
-    const isIncrement = ({ facts }: Write) => facts[0]?.by !== undefined;
     const goesOn = (add: Write) =>
       [...put.saw].some((one) => isIncrement(one) && one.at === add.at) &&
       this.#wholes.some((other) => add.met.has(other) && areConcurrent(other, put));
@@ -174,6 +171,12 @@ export class Judge {
       hasConflict(one.before) &&
       shows(one.before.values, fact) &&
       !this.#deletes.some(({ saw }) => saw.has(one));
+    const keepsCounted = (put: Write) =>
+      put.isPart &&
+      isAheadOfStore(put) &&
+      put.met.has(fact.write) &&
+      [...put.met].some(isIncrement) &&
+      !this.#deletes.some(({ saw }) => saw.has(put));
     const isLeftByPut = (burst: Write) =>
       burst.isBurst &&
       this.#deletes.some(
@@ -188,6 +191,7 @@ export class Judge {
       ) ||
       this.#exempt('unclear-count', !wins && this.#hasUnclearCount()) ||
       this.#exempt('other-version-outlives-delete', !wins && this.#wholes.some(keepsVersion)) ||
+      this.#exempt('unfetched-value-outlives-delete', !wins && this.#wholes.some(keepsCounted)) ||
       this.#exempt('unclear-count-outlives-delete', this.#writes.some(isLeftByPut)) ||
       this.#exempt(
         'clocks-decide-at-lagging-store',
@@ -217,7 +221,7 @@ export class Judge {
     const carriers = wholes.filter((one) => one === write || one.saw.has(write));
     const ofAllFields = this.#writes.filter(({ isWhole, sets = [] }) => isWhole || sets.length > 1);
     const isRivalled = (put: Write) => ofAllFields.some((one) => areConcurrent(one, put));
-    const isIncrement = write === fact.write && fact.by !== undefined;
+    const isOwnIncrement = write === fact.write && fact.by !== undefined;
     const missesBoth = (put: Write) =>
       put.body && areConcurrent(put, write) && wholes.some((other) => areConcurrent(other, put));
     const followsExpiry = (put: Write, one: Write) =>
@@ -250,7 +254,7 @@ export class Judge {
         wholes.some(({ isOfLoser }) => isOfLoser),
       ) ||
       this.#exempt('clocks-decide-at-lagging-store', this.#skewMs > 0 && wholes.some(isAheadOfStore)) ||
-      this.#exempt('unfetched-value-may-include-count', isIncrement && wholes.some(mayInclude)) ||
+      this.#exempt('unfetched-value-may-include-count', isOwnIncrement && wholes.some(mayInclude)) ||
       this.#mayLag()
     );
   }
@@ -315,10 +319,13 @@ export class Judge {
     if (!one.setsEnd || one.endMs <= this.#latestMs || !this.#has.has(one)) return false;
     // A touch of an absent key is told no end.
     if (!one.creates && one.before.values.length === 0) return false;
+    // The key whose end `one` has set had already ended where `other` was written.
+    const findsEnded = (other: Write) =>
+      one.met.size > 0 && [...one.met].every((old) => other.met.has(old) && old.endMs <= other.timeMs);
     const mayReplace = (other: Write) =>
       other.met.has(one) || other.saw.has(one)
         ? other.setsEnd || other.isWhole || begins(other)
-        : !one.met.has(other) && (other.deletes || (begins(other) && other.met.size > 0));
+        : !one.met.has(other) && (other.deletes || (begins(other) && other.met.size > 0) || findsEnded(other));
     if (this.#writes.some((other) => other !== one && mayReplace(other))) return false;
     // Each of two siblings has its own end.
     return !one.isWhole || !this.#wholes.some((put) => put !== one && (put === write || put.saw.has(write)));

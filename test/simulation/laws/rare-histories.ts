@@ -239,4 +239,14 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     read at 2 valueContext; save b=v3 at 1; update b=v4 at 0; merge b=v5 at 1; read at 1 valueContext rank 1;
     save b=v6 at 2; send at 2 to 0`,
   ],
+  [
+    'a touch of a key that a fast clock has seen end',
+    'all, clocks 2000 0 0: add at 0 ttl 1000; put b=v1 at 1 ttl 1000; send at 1 to 0; merge b=v2 at 0; touch at 1',
+  ],
+  [
+    'a put of one version, after another that has left a part of the conflict',
+    `inner: put a=v0 at 1; heal; merge b=v1 at 0; merge b=v2 at 2; send at 0 to 2; read at 2 valueContext;
+    save b=v3 at 0; merge a=v4 at 1; merge a=v5 at 0; send at 1 to 0; read at 0 client 1 valueContext; heal;
+    save a=v6 at 0 client 1; update b=v7 at 0 valueContext`,
+  ],
 ];
