@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { recordKey, type StoreId } from '@meridian/core/base/ids';
-import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
+import { CATALOG_NAMESPACE, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER, type Proposal, type RegisterState } from '@meridian/core/consensus/paxos/register';
@@ -201,6 +201,18 @@ describe('a node that finishes the proposal of another', () => {
       expect(await warns(cluster)).toBe(false);
     }),
   );
+
+  it('does not warn for a namespace definition that it has missed, which no watcher reads', () =>
+    onStrongCluster(THREE_REGIONS, {}, async (_clients, cluster) => {
+      const key = recordKey(CATALOG_NAMESPACE, EXACT);
+      const chosen = () => decodeRegister(cluster.disk('eu-1').durableRecord(key)!).committed;
+      const { ballot } = chosen()!;
+      const record = encodeRegister({ ...EMPTY_REGISTER, promised: ballot, missed: ballot });
+      await cluster.member('eu-1').process!.store.update([key], () => ({ writes: [{ key, record }], result: 0 }));
+      expect(chosen()).toBeUndefined();
+      expect(await warns(cluster)).toBe(false);
+      expect(chosen()).toBeDefined();
+    }));
 });
 
 describe('a value that its proposer could not store itself', () => {

@@ -119,13 +119,13 @@ export class UnfinishedProposals {
 
   /**
    * Whether finishing is delayed, so that a value chosen long ago may not be replicated yet. After a failed attempt,
-   * this stays true until the retry has started.
+   * this stays true until the retry has started. The catalog does not count: a node fetches the definitions that it may
+   * have missed, and a late one would stall the watermarks of all strong namespaces for nothing.
    */
   get isOverdue(): boolean {
     const wasJustLate = this.#context.clock.monotonicMs() - this.#lateAtMs < FINISH_AFTER_MS + 2 * CHECK_INTERVAL_MS;
-    return (
-      !this.isTrackingAll || wasJustLate || [...this.#running.values()].some((unsettled) => this.#isLate(unsettled))
-    );
+    const isFinishingLate = [...this.#running].some(([key, unsettled]) => !isInCatalog(key) && this.#isLate(unsettled));
+    return !this.isTrackingAll || wasJustLate || isFinishingLate;
   }
 
   #isLate({ isJustAccepted, seenAtMs }: Unsettled): boolean {
@@ -330,7 +330,7 @@ export class UnfinishedProposals {
       })
       .then((isFinished) => {
         this.#running.delete(key);
-        if (!isFinished || this.#isLate(unsettled)) this.#lateAtMs = clock.monotonicMs();
+        if (!isInCatalog(key) && (!isFinished || this.#isLate(unsettled))) this.#lateAtMs = clock.monotonicMs();
         this.#settleDue();
       });
   }
