@@ -62,7 +62,7 @@ export const ERRORS = {
   TOO_STALE: kind(503, 'No reachable replica is known to be as fresh as the read asks', 'later'),
   SHUTTING_DOWN: kind(503, 'The node is stopping', 'retry'),
   STORE_UNAVAILABLE: kind(503, 'The store does not respond; nothing was done', 'later'),
-  OUTCOME_UNKNOWN: kind(504, 'The time ran out after the write may have taken effect', 'check'),
+  OUTCOME_UNKNOWN: kind(504, 'The write may have taken effect, as when the time ran out', 'check'),
   QUOTA_EXCEEDED: kind(507, 'The quota of the namespace has no room for this; nothing was written', 'fix'),
   STORE_FULL: kind(507, 'The disk is full; nothing was written', 'later'),
 } as const satisfies Record<string, ErrorKind>;
