@@ -3,11 +3,12 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo, Server, Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
+import { freeBasePort } from '../../../../test/support/free-ports.ts';
 import { MeridianClient } from '../client.ts';
 import type { Dispatcher } from './undici.ts';
 
@@ -43,12 +44,14 @@ async function node(scheme = 'http') {
   const files = { cert: readFileSync(own.certificate), key: readFileSync(own.key), allowHTTP1: true };
   const server: Server = scheme === 'https' ? createSecureServer(files, handle as never) : createServer(handle);
   server.on('connection', (socket) => open.add(socket.once('close', () => open.delete(socket))));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  // Port 0 could get the port of an earlier test's server, and thus the pool that its unclosed clients keep open.
+  const port = await freeBasePort(1);
+  await once(server.listen(port, '127.0.0.1'), 'listening');
   onTestFinished(() => {
     server.close();
     for (const socket of open) socket.destroy();
   });
-  const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const endpoint = `${scheme}://127.0.0.1:${port}`;
   return { endpoint, seen, open, state, sockets: () => new Set(seen.map(({ socket }) => socket)) };
 }
 
@@ -207,7 +210,7 @@ describe('close', () => {
       await expect(call).rejects.toMatchObject({ wasSent: false, reason: 'the client is closed' });
     expect([(await other.get('a'))?.value, open.size > 0]).toEqual([1, true]);
     await other.close();
-    await vi.waitFor(() => expect(open.size).toBe(0), { interval: 2 });
+    await expect.poll(() => open.size).toBe(0);
     expect((await new MeridianClient({ endpoint }).get('a'))?.value).toBe(1);
   });
 });
