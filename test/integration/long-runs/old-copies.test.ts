@@ -5,12 +5,15 @@ import { expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { ask } from '../../support/http.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 
 const MODES = ['eventual', 'strong'] as const;
 const FIRST_NODES = ['us-1', 'us-2', 'eu-1', 'ap-1'];
 const keysCalled = (prefix: string) => Array.from({ length: 200 }, (_none, at) => `${prefix}-${at}`).sort();
 const [GONE, KEPT] = [keysCalled('gone'), keysCalled('kept')];
+/** The rows of the kept keys in a region, with room for the catalog's rows. Tombstones and old copies exceed it. */
+const KEPT_ROWS_MAX = MODES.length * KEPT.length + 30;
 
 interface File {
   regions: { nodes: { name: string; joined?: number }[] }[];
@@ -36,6 +39,21 @@ async function offlineChangesOf(cluster: Cluster) {
   };
 }
 
+/** Uses plain HTTP, because a strong key's tombstone would be kept for minutes for the retries of the client. */
+async function writeAll(cluster: Cluster, method: 'PUT' | 'DELETE', keys: readonly string[]): Promise<void> {
+  const write = async (namespace: string, key: string): Promise<boolean> => {
+    const url = `${cluster.url('ap-1')}/namespaces/${namespace}/kv/${key}?consistency=strong`;
+    const { status, body } = await ask(url, { method, body: method === 'PUT' ? { value: key } : undefined });
+    if (status >= 300) throw new Error(JSON.stringify(body));
+    return true;
+  };
+  await Promise.all(
+    MODES.map(async (namespace) => {
+      for (const key of keys) await eventually(() => write(namespace, key), { what: `${method} of ${key}` });
+    }),
+  );
+}
+
 async function expectOnlyKeptKeys(cluster: Cluster, node: string): Promise<void> {
   for (const namespace of MODES) {
     const client = cluster.client(node, { namespace, timeoutMs: 30_000 });
@@ -50,20 +68,13 @@ it('keys that were deleted after an offline change of 0.10.0 stay deleted, durin
   const [restartWith, released] = [await offlineChangesOf(cluster), await releasedProgram('0.10.0')];
   await restartWith([], released);
   const admin = cluster.client('ap-1', { timeoutMs: 30_000 });
-  const changeAll = (keys: readonly string[], isDelete: boolean) =>
-    Promise.all(
-      MODES.flatMap((namespace) => {
-        const client = cluster.client('ap-1', { namespace, consistency: 'strong', timeoutMs: 30_000 });
-        return keys.map((key) => (isDelete ? client.delete(key) : client.put(key, key)));
-      }),
-    );
   for (const mode of MODES) await admin.putNamespace(mode, { mode, placement: 'all', keepDeletedSeconds: 0 });
-  await changeAll([...GONE, ...KEPT], false);
+  await writeAll(cluster, 'PUT', [...GONE, ...KEPT]);
   const nodes = await restartWith(['us-3'], released);
-  const rowsIn = async (node: string) => Number((await cluster.client(node).health()).store.keys);
-  const rowsBefore = await rowsIn('ap-1');
-  await changeAll(GONE, true);
-  await eventually(async () => (await rowsIn('ap-1')) <= rowsBefore - 2 * GONE.length, { what: 'garbage collection' });
+  const rowsIn = async (node: string) => Number((await cluster.client(node).health()).store.records);
+  await writeAll(cluster, 'DELETE', GONE);
+  for (const node of ['ap-1', 'eu-1'])
+    await eventually(async () => (await rowsIn(node)) < KEPT_ROWS_MAX, { what: `garbage collection on ${node}` });
 
   // A new disk of this release reads the old copies of its neighbours, which still run 0.10.0.
   await cluster.process('us-3').stop();
@@ -81,5 +92,5 @@ it('keys that were deleted after an offline change of 0.10.0 stay deleted, durin
   await eventually(async () => (await admin.health()).layout?.oldCopies?.length === 0, { what: 'clean stores' });
   await expectOnlyKeptKeys(cluster, 'eu-2');
   const rowsInRegion = (await rowsIn('us-1')) + (await rowsIn('us-2')) + (await rowsIn('us-3'));
-  expect(rowsInRegion).toBeLessThan(2 * KEPT.length + 30);
+  expect(rowsInRegion).toBeLessThan(KEPT_ROWS_MAX);
 });
