@@ -154,17 +154,21 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     let sentAtMs = nowMs;
     // The hedging delay runs from when the request leaves the client's queue until the response headers arrive.
     if (this.#cancellation) {
-      request.signal = this.#cancellation;
-      request.onSent = () => {
+      const onSent = (): void => {
         sentAtMs = performance.now();
         attempt.waitsSinceMs = sentAtMs;
         // The policy has no step before the delay has passed, unless other attempts exist.
         if (this.#attempts.length === 1) this.#advanceIn(this.#call.patienceMs);
         else this.#advance();
       };
-      request.onHead = () => {
+      const onHead = (): void => {
         attempt.waitsSinceMs = undefined;
       };
+      // V8 allocates a function literal that is assigned to a property in the old generation. It would keep all
+      // objects of its call alive until the next major collection.
+      request.onSent = onSent;
+      request.onHead = onHead;
+      request.signal = this.#cancellation;
     }
     node.attempt(request, slot).then(
       (answer) => {
