@@ -10,6 +10,7 @@ import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from 'v
 import { Authority } from '../../../../test/support/certificates.ts';
 import { freeBasePort } from '../../../../test/support/free-ports.ts';
 import { MeridianClient } from '../client.ts';
+import { IDLE_MS_MAX } from './transport.ts';
 import type { Dispatcher } from './undici.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-network-'));
@@ -210,7 +211,8 @@ describe('close', () => {
       await expect(call).rejects.toMatchObject({ wasSent: false, reason: 'the client is closed' });
     expect([(await other.get('a'))?.value, open.size > 0]).toEqual([1, true]);
     await other.close();
-    await expect.poll(() => open.size).toBe(0);
+    // Well before the idle timeout, which would close the connections anyway.
+    await expect.poll(() => open.size, { timeout: IDLE_MS_MAX / 3 }).toBe(0);
     expect((await new MeridianClient({ endpoint }).get('a'))?.value).toBe(1);
   });
 });
