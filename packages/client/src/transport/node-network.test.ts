@@ -43,7 +43,10 @@ async function node(scheme = 'http') {
     else response.end('{"value":1}');
   };
   const files = { cert: readFileSync(own.certificate), key: readFileSync(own.key), allowHTTP1: true };
-  const server: Server = scheme === 'https' ? createSecureServer(files, handle as never) : createServer(handle);
+  const server: Server =
+    scheme === 'https'
+      ? createSecureServer(files, handle as never)
+      : createServer({ keepAliveTimeout: 600_000 }, handle);
   server.on('connection', (socket) => open.add(socket.once('close', () => open.delete(socket))));
   // Port 0 could get the port of an earlier test's server, and thus the pool that its unclosed clients keep open.
   const port = await freeBasePort(1);
