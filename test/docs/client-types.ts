@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openHttp } from '@meridian/server/http/http.testing';
 import { type OpenApi, type Schema as Released, resolve } from '../released/openapi.ts';
-import { OLDEST_SERVER, releasedText } from '../released/releases.ts';
+import { NEWEST, releasedText } from '../released/releases.ts';
 
 type Schema = Released & { readonly description?: string };
 
@@ -44,14 +44,14 @@ const MODELS = ['MetricsSummary'];
 
 const HEAD = `/**
  * The answers of the administration, generated from the schemas of the routes: \`npm run client-types\`. Fields that nodes of the
- * oldest supported release do not send are optional.
+ * previous release do not send are optional.
  */
 `;
 
 /** The text of the client's types, from the description that a node has at /openapi.json. */
 export async function clientTypes(): Promise<string> {
   const today = (await (await openHttp()).call('GET', '/openapi.json')).json() as OpenApi;
-  const released = JSON.parse(releasedText(OLDEST_SERVER, 'openapi.json')) as OpenApi;
+  const released = JSON.parse(releasedText(NEWEST, 'openapi.json')) as OpenApi;
   const types = Object.entries(RESPONSES).map(([name, [operation, list]]) => {
     const schema = toReadResult(today, operation, list) as Schema;
     const about = aboutOf(schema);
@@ -87,7 +87,7 @@ function withoutReferences(schema: Schema | undefined, document: OpenApi): Schem
   });
 }
 
-/** `before`: the schema in the oldest release that nodes talk to, if it had one. */
+/** `before`: the schema in the previous release, if it had one. */
 function typeOf(schema: Schema, before: Schema | undefined): string {
   if (schema.enum) return schema.enum.map((value) => JSON.stringify(value)).join(' | ');
   if (schema.const !== undefined) return JSON.stringify(schema.const);

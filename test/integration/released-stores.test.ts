@@ -1,6 +1,5 @@
 // @module-tag ci
 
-import { NEWEST } from '../released/releases.ts';
 import { itOpensStoresOf } from './released-stores.testing.ts';
 
-itOpensStoresOf([NEWEST]);
+itOpensStoresOf(['0.10.0']);

@@ -3,9 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../released/program.ts';
-import { LAST_WITH_LMDB, NEWEST, type Release } from '../released/releases.ts';
+import { NEWEST, type Release } from '../released/releases.ts';
+import { embeddedStores } from '../released/stores.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { contentsOf } from '../support/directory-contents.ts';
 import { onSmallDisk, SmallDisk } from '../support/disks/small-disk.ts';
@@ -114,12 +115,14 @@ describe('a node sees no replacement', () => {
   });
 
   it.each([
-    ['migration from LMDB', LAST_WITH_LMDB],
-    ['repair of older tables', '0.5.0'],
-  ] as const)('in its own %s', async (_title, release) => {
-    await write('order', release);
-    const node = await start();
-    await expectKept('order');
+    ['migration from LMDB', '0.2.0', 'lmdb-stopped.tar.gz'],
+    ['repair of older tables', '0.5.0', 'leveldb-stopped.tar.gz'],
+  ] as const)('in its own %s', async (_title, release, archive) => {
+    const stored = await embeddedStores(release, archive);
+    onTestFinished(() => stored.remove());
+    const [name = ''] = stored.nodes;
+    const node = await stored.start(name);
+    expect(await stored.client(name).get('many:0000')).toBeDefined();
     expect((await node.stop()).code).toBe(0);
   });
 });

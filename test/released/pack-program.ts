@@ -11,13 +11,18 @@ import { rolldown } from 'rolldown';
  */
 const INCLUDED = /^(?:[./]|@meridian\/)/;
 const SERVER = fileURLToPath(new URL('../../packages/server/', import.meta.url));
-const ENTRIES = ['src/main.ts', 'src/adapters/compression/compression-thread.ts', 'src/adapters/lua/lua-thread.ts'];
+const ENTRIES = {
+  main: 'src/main.ts',
+  'compression-thread': 'src/adapters/compression/compression-thread.ts',
+  'lua-thread': 'src/adapters/lua/lua-thread.ts',
+  client: '../client/src/index.ts',
+};
 
-/** Packs the program of this checkout, ready to run: `dist/main.js`, the files that its threads run, and its version in `package.json`. */
+/** Packs the program of this checkout, ready to run: `dist/main.js`, the files that its threads run, `dist/client.js`, and its version in `package.json`. */
 export async function packProgram(archive: URL): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'meridian-program-'));
   try {
-    const input = ENTRIES.map((file) => join(SERVER, file));
+    const input = Object.fromEntries(Object.entries(ENTRIES).map(([name, file]) => [name, join(SERVER, file)]));
     const bundle = await rolldown({ input, platform: 'node', external: (id) => !INCLUDED.test(id) });
     await bundle.write({ dir: join(directory, 'dist'), format: 'esm', minify: true });
     await bundle.close();

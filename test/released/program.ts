@@ -5,15 +5,16 @@ import { mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:f
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { type MeridianClient, MeridianRequestError, MeridianUnreachableError } from '@meridian/client';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
 /** The program looks for the interpreter of scripts beside itself. */
 const LUA = dirname(createRequire(import.meta.resolve('@meridian/server/main')).resolve('lua-redis-wasm'));
-/** Runs the program as `bin/meridian` of the first release did. Later releases set `--no-allocation-site-pretenuring` themselves. */
+/** Runs the program as `bin/meridian` does. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
-exec "$here/../../../.bin/node" --max-semi-space-size=32 --no-allocation-site-pretenuring "$here/dist/main.js" "$@"
+exec "$here/../../../.bin/node" --max-semi-space-size=32 "$here/dist/main.js" "$@"
 `;
 
 /** Returns the path of the command line of a release, ready to run. It is unpacked once, and kept for later runs. */
@@ -34,4 +35,12 @@ export async function releasedProgram(release: string): Promise<string> {
     });
   }
   return join(directory, 'meridian');
+}
+
+/** Returns the client of a release. Its errors are also instances of today's classes, so that the same checks can judge both. */
+export async function releasedClient(release: string): Promise<typeof MeridianClient> {
+  const released = await import(join(dirname(await releasedProgram(release)), 'dist/client.js'));
+  for (const today of [MeridianRequestError, MeridianUnreachableError])
+    Object.setPrototypeOf(released[today.name].prototype, today.prototype);
+  return released.MeridianClient;
 }

@@ -1,7 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { ERRORS } from '@meridian/core/base/errors';
 import { commandLineText, commandsOfToday } from './command-line.ts';
-import { exportedNamesText } from './exported-names.ts';
 import { metricsInPlainForm } from './metrics.ts';
 import { packProgram } from './pack-program.ts';
 
@@ -20,7 +19,6 @@ await ask('/kv/any');
 const { store } = (await (await ask('/health')).json()) as { readonly store: { readonly engine: string } };
 write(`${store.engine}-metrics.txt`, metricsInPlainForm(await (await ask('/metrics')).text()));
 write('command-line.txt', commandLineText(commandsOfToday()));
-write('exported-names.txt', exportedNamesText());
 const errors = Object.entries(ERRORS).map(
   ([code, { status, retry }]) => `${code}: { status: ${status}, retry: ${retry} }\n`,
 );

@@ -5,8 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client';
 import { SHARED_REQUESTS_MEDIA } from '@meridian/core/base/shared-requests';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { previousClient } from '../../released/previous/checkout.ts';
-import { releasedProgram } from '../../released/program.ts';
+import { releasedClient, releasedProgram } from '../../released/program.ts';
 import { NEWEST } from '../../released/releases.ts';
 import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { CountedWrites } from '../../simulation/workloads/client/counted-writes.ts';
@@ -47,7 +46,7 @@ it.each([
 ])('no write counts twice, is lost or misreported on %s nodes', async (_kind, oldNodes) => {
   vi.spyOn(console, 'warn').mockImplementation(() => {});
   const cluster = await startCluster(oldNodes);
-  const PreviousClient = await previousClient(cluster.directory);
+  const PreviousClient = await releasedClient(NEWEST);
   const random = new SeededRandom(Number(process.env.PROPERTY_SEED ?? 1) + oldNodes.length);
   const sharedFaults: GatewayFault[] = [];
   using gateways = new DisposableStack();
@@ -105,8 +104,7 @@ it.each([
     expect((await read()).type).toBe('ok');
   expect([strong, ...counted].flatMap((keys) => keys.findings())).toEqual([]);
   expect(ends.filter(({ type }) => type === 'ok').length).toBeGreaterThan(ends.length / 2);
-  if (oldNodes === NODES) expect(sharedFaults).toEqual([]);
-  else expect(new Set(sharedFaults).size).toBeGreaterThan(5);
+  expect(new Set(sharedFaults).size).toBeGreaterThan(5);
 });
 
 it.each(['default', 'exact'])('a paused node drops the shared writes that have timed out, in %s', async (namespace) => {

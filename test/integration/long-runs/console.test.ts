@@ -4,8 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { RegionStatus } from '@meridian/client/types';
 import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { releasedProgram } from '../../released/program.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -453,22 +452,6 @@ function withManyNodes(region: RegionStatus): RegionStatus {
   if (!node) return region;
   return { ...region, nodes: Array.from({ length: 34 }, (_, at) => ({ ...node, name: `${region.name}-${at + 1}` })) };
 }
-
-it.each([
-  ['0.8.0', /^eu-1 eu 0\.8\.0 – – – – – .*B$/],
-  ['0.9.0', /^eu-1 eu 0\.9\.0 – \S+ [\d.]+ [MG]iB .*B$/],
-])('shows what a node of %s does not report as unknown, and both get the size of the other', async (release, row) => {
-  const cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'] });
-  onTestFinished(() => cluster.remove());
-  await cluster.startAll({ executable: await releasedProgram(release) });
-  await cluster.process('us-1').stop();
-  await cluster.start('us-1');
-  const page = await open(cluster.url('us-1'));
-  await page.getByRole('row', { name: row }).waitFor();
-  await eventually(async () => (await cluster.client('eu-1').regions()).every(({ bytes }) => bytes !== null), {
-    what: 'the size of us-1',
-  });
-});
 
 describe('the console of a closed cluster', () => {
   const [admin, reader] = ['the-token-of-the-administrator', 'the-token-of-the-reader'];

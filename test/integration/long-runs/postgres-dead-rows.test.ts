@@ -10,9 +10,6 @@ import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { encodeDeadRowCursor } from '@meridian/server/ports/dead-place';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { ALL, deadPagesOf, remove } from '../../conformance/store/moves.ts';
-import { releasedProgram } from '../../released/program.ts';
-import { LAST_WITH_LMDB } from '../../released/releases.ts';
-import { newCluster } from '../../support/cluster.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { systemRandom } from '../../support/system-random.ts';
 
@@ -129,31 +126,4 @@ describe('a value with a TTL that is written again', () => {
     await write(endMs + 1);
     expect(await entries()).toEqual([[endMs + 1, 2]]);
   });
-});
-
-it(`an expired value that release ${LAST_WITH_LMDB} wrote is removed`, async () => {
-  const name = await server.newDatabase();
-  const cluster = await newCluster({ 'us-east': [{ name: 'us-1', store: server.url(name) }] });
-  const rows = () =>
-    server.query(`SELECT key FROM meridian.records WHERE key::text LIKE '%' || encode('expiring', 'hex')`, name);
-  // Otherwise the first walk, which every new store has, could find the value.
-  const hasWalked = async () => {
-    const walks = `SELECT FROM meridian.dead_walk WHERE place <> '\\x00'`;
-    const made = `SELECT FROM meridian.migrations WHERE name = '0003_dead_rows' AND NOT EXISTS (${walks})`;
-    return (await server.query(made, name)).length > 0;
-  };
-  try {
-    const old = { executable: await releasedProgram(LAST_WITH_LMDB) };
-    for (const program of [old, {}]) {
-      const node = await cluster.start('us-1', { ...program, args: ['--stop-delay-ms', '0'] });
-      // What the program before has written.
-      await expect.poll(rows).toEqual([]);
-      await expect.poll(hasWalked).toBe(true);
-      await cluster.client('us-1').put('expiring', 'v', { ttlSeconds: 1 });
-      expect(await rows()).toHaveLength(1);
-      await node.stop();
-    }
-  } finally {
-    await cluster.remove();
-  }
 });

@@ -4,7 +4,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { playRedisSession } from '../../released/redis-session.ts';
-import { PEERS } from '../../released/releases.ts';
+import { NEWEST } from '../../released/releases.ts';
 import { contentsOf } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { storeIn } from '../../support/postgres/databases.ts';
@@ -15,7 +15,7 @@ const UPGRADED = ['us-1', 'eu-1'];
 const NODES = [...UPGRADED, 'eu-2', 'ap-1'];
 const NAMESPACES = ['default', 'exact'];
 
-describe.each(PEERS)('a cluster in which some nodes still run %s', (release) => {
+describe(`a cluster in which some nodes still run ${NEWEST}`, () => {
   let server: PostgresServer;
   let cluster: Cluster;
   let redisPorts: ReadonlyMap<string, number>;
@@ -23,7 +23,7 @@ describe.each(PEERS)('a cluster in which some nodes still run %s', (release) => 
   const redis = (node: string, session: string) => playRedisSession(redisPorts.get(node) as number, session);
 
   beforeAll(async () => {
-    const executable = await releasedProgram(release);
+    const executable = await releasedProgram(NEWEST);
     server = await PostgresServer.start();
     const shared = ['eu-1', 'eu-2'].map((name) => ({ name, store: storeIn(server, 'eu'), storeName: 'eu' }));
     cluster = await newCluster({ 'us-east': ['us-1'], 'eu-central': shared, 'ap-northeast': ['ap-1'] });

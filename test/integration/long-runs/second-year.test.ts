@@ -53,8 +53,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
   mkdirSync(join(top, 'backups'));
   const hosts = ['us', 'eu', 'ap'].flatMap((region) => ['--host', `${region}=127.0.0.1`]);
   const init = ['init', 'shop', '--base-port', String(port), '--backup', `file://${top}/backups`, ...hosts];
-  // The directory is older than the nodes' program: it was made before there was `render`.
-  expect((await runMeridian(init, { folder: top, executable: await releasedProgram('0.5.0') })).code).toBe(0);
+  expect((await runMeridian(init, { folder: top, executable: released })).code).toBe(0);
   for (const node of NODES) newMachine(node, released);
   await installAll();
   await eventually(() => done(meridian('put', 'cart', 'tea', '--consistency', 'quorum')), { what: 'a first write' });

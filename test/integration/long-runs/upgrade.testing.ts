@@ -2,18 +2,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { MIXES, type Mix } from '../../chaos/mixes.ts';
 import { runMix } from '../../chaos/run-mix.ts';
 import { releasedProgram } from '../../released/program.ts';
-import { hasOlderProtocol, type Release } from '../../released/releases.ts';
+import type { Release } from '../../released/releases.ts';
 import { type Cluster, type NodeStore, newCluster } from '../../support/cluster.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
-
-const FIRST_UNKNOWN_MIGRATION: Readonly<Record<string, string>> = {
-  '0.6.0': '0007_protocol_15',
-  '0.7.0': '0008_protocol_16',
-  '0.8.0': '0009_protocol_17',
-  '0.9.0': '0010_protocol_18',
-  '0.10.0': '0010_protocol_18',
-};
 
 /** Upgrades clusters of these releases under load, and tries a rollback before and after `meridian upgrade finish`. */
 export function itUpgradesAndRollsBack(releases: readonly Release[]): void {
@@ -47,29 +39,13 @@ function itTriesLateRollback(release: Release): void {
   afterAll(() => server?.remove());
 
   const stores = [
-    ['an embedded store', 'written by another version (format 11)', () => 'us-1'],
+    ['an embedded store', 'written by another version (format 12)', () => 'us-1'],
     [
       'a store on PostgreSQL',
-      `made by a newer version (${FIRST_UNKNOWN_MIGRATION[release]})`,
+      `made by a newer version (0011_protocol_19)`,
       async (): Promise<NodeStore> => ({ name: 'us-1', store: server.url(await server.newDatabase()) }),
     ],
   ] as const;
-
-  if (!hasOlderProtocol(release)) {
-    it.each(stores)('the release still opens %s, because it has the same protocol', async (_what, _line, place) => {
-      const cluster = await newCluster({ 'us-east': [await place()] });
-      onTestFinished(() => cluster.remove());
-      for (const [at, options] of [{}, { executable }, {}].entries()) {
-        const node = await cluster.start('us-1', options);
-        const client = cluster.client('us-1');
-        expect(await client.finishUpgrade()).toMatchObject({ isFinished: true });
-        await client.increment('starts');
-        expect((await client.get('starts'))?.value).toBe(at + 1);
-        await node.kill();
-      }
-    });
-    return;
-  }
 
   async function expectRejection(cluster: Cluster, line: string): Promise<void> {
     const back = cluster.spawn('us-1', { executable });

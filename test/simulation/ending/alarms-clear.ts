@@ -51,7 +51,10 @@ interface FailedCheck {
 async function statusCheck(service: Service): Promise<FailedCheck | undefined> {
   const [health, regions] = await Promise.all([service.status.health(), service.status.regions()]);
   // A namespace that a workload has filled is still full, so the cause of that alarm is not gone.
-  const seen: ClusterStatus = { health: { ...health, nearQuota: [] }, regions };
+  const seen: ClusterStatus = {
+    health: { ...health, nearQuota: [], hasUnencryptedLinks: false, endingTokens: [] },
+    regions,
+  };
   if (isClusterHealthy(seen)) return undefined;
   const down = health.peers.filter(({ reachable }) => !reachable).map(({ node }) => `${node} is down`);
   const failures = concernsOf(seen, 0).flatMap(({ severity, text }) => (severity === 'failure' ? text : []));

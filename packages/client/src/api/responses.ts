@@ -1,6 +1,6 @@
 /**
  * The answers of the administration, generated from the schemas of the routes: `npm run client-types`. Fields that nodes of the
- * oldest supported release do not send are optional.
+ * previous release do not send are optional.
  */
 
 export interface HealthAnswer {
@@ -51,7 +51,7 @@ export interface HealthAnswer {
     readonly reachable: boolean;
     readonly rttMs: number | null;
     readonly lagMs: number | null;
-    readonly link?: {
+    readonly link: {
       /** The data sent to the peer since this node started, before compression, by traffic type. */
       readonly sentBytes: Readonly<Record<string, number>>;
       /** Over the last few seconds. */
@@ -105,7 +105,7 @@ export interface HealthAnswer {
     /** Retired stores that have not rejoined. */
     readonly retired: readonly string[];
     /** Stores that may still have copies of keys that have moved to other stores. */
-    readonly oldCopies?: readonly string[];
+    readonly oldCopies: readonly string[];
   };
   /** Deleted and expired keys that are retained until these stores have seen the deletion. */
   readonly removal: {
@@ -144,9 +144,9 @@ export interface HealthAnswer {
   /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
   readonly warnings?: readonly string[];
   /** Whether data may be sent to other nodes without TLS, although they are on other machines or clients use TLS. */
-  readonly hasUnencryptedLinks?: boolean;
+  readonly hasUnencryptedLinks: boolean;
   /** The tokens that expire within two weeks, earliest first. */
-  readonly endingTokens?: readonly {
+  readonly endingTokens: readonly {
     readonly id: string;
     readonly name: string;
     readonly expiresAtMs: number;
@@ -208,7 +208,7 @@ export interface RegionStatus {
     /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
     readonly warnings?: readonly string[];
     readonly unreachable: readonly string[] | null;
-    readonly troubledLinks?: readonly {
+    readonly troubledLinks: readonly {
       readonly to: string;
       /** How long bulk data has been waiting for the link, or 0. */
       readonly fullForSeconds: number;
