@@ -148,26 +148,24 @@ it('the chunks of a namespace are read and written', () =>
   }));
 
 describe('the protocol versions of a store', () => {
-  async function start(store: Store): Promise<{ upgrade: Upgrade; required: number[] }> {
-    const required: number[] = [];
-    const transport = { newestVersion: 17, requireVersion: (version: number) => void required.push(version) };
-    const upgrade = new Upgrade(stub({ store, transport, peers: { all: () => [] }, log: SILENT_LOG }));
-    await upgrade.start();
-    return { upgrade, required };
+  function upgradeOf(store: Store): Upgrade {
+    const transport = { newestVersion: 19, requireVersion: () => {}, askVersions: () => Promise.resolve(new Map()) };
+    return new Upgrade(stub({ store, transport, peers: { all: () => [] }, log: SILENT_LOG }));
   }
 
   it('say which peers may connect, which features are on, and which release made the cluster', () =>
     onStore(async ({ store }) => {
       await putNote(store, 'protocol');
-      const { upgrade, required } = await start(store);
-      expect(required).toEqual([16]);
+      const upgrade = upgradeOf(store);
+      const [, madeBy, needed] = upgrade.announcedVersions();
+      expect({ madeBy, needed }).toEqual({ madeBy: 14, needed: 16 });
       expect([15, 16].map((version) => upgrade.isEnabled(version))).toEqual([true, false]);
       expect([14, 15].map((version) => upgrade.knowsNoStoreOlderThan(version))).toEqual([true, false]);
     }));
 
   it('are written', () =>
     onStore(async ({ store }) => {
-      await start(store);
+      await upgradeOf(store).start();
       expectNote(store, 'protocol-of-new-store');
     }));
 });

@@ -4,11 +4,8 @@ import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 
 /** How many kinds of messages and calls each protocol version has. They are not imported, so that a wrong number in the product is noticed. */
 export const KINDS_BY_VERSION: Readonly<Record<number, { readonly messages: number; readonly calls: number }>> = {
-  14: { messages: 19, calls: 28 },
-  15: { messages: 19, calls: 28 },
-  16: { messages: 19, calls: 28 },
-  17: { messages: 20, calls: 30 },
   18: { messages: 20, calls: 30 },
+  19: { messages: 20, calls: 30 },
 };
 
 const UNKNOWN_KIND = 1_000;

@@ -3,7 +3,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
-import type { Lane, Transport, TransportHandler } from '@meridian/server/ports/transport';
+import type { Lane, SpokenVersions, Transport, TransportHandler } from '@meridian/server/ports/transport';
 import type { Trace } from '../cluster/trace.ts';
 import { asSeenBy } from './older-protocols.ts';
 import type { SeededRandom } from './seeded-random.ts';
@@ -29,6 +29,8 @@ class Link {
   lastArrivalMs: Record<Lane, number> = { urgent: 0, bulk: 0 };
   /** Of the protocol. */
   version = PROTOCOL_VERSION;
+  /** The oldest version that the sender accepted when it connected. */
+  oldestVersion = PROTOCOL_VERSION_MIN;
 }
 
 /** The way from one node to another. Each connection gives it a new link. */
@@ -171,7 +173,8 @@ export class SimulatedNetwork {
     if (version < Math.max(a.oldestVersion, b.oldestVersion)) return;
     this.#direction(left, right).link = new Link();
     this.#direction(right, left).link = new Link();
-    for (const link of [this.link(left, right), this.link(right, left)]) Object.assign(link, { isUp: true, version });
+    Object.assign(this.link(left, right), { isUp: true, version, oldestVersion: a.oldestVersion });
+    Object.assign(this.link(right, left), { isUp: true, version, oldestVersion: b.oldestVersion });
     this.#trace.add(`${this.#time.nowMs} up ${left} ${right}`);
     a.take((handler) => handler.onUp(right, version));
     b.take((handler) => handler.onUp(left, version));
@@ -185,6 +188,15 @@ export class SimulatedNetwork {
     this.#endpoints.get(left)?.take((handler) => handler.onDown(right, reason));
     this.#endpoints.get(right)?.take((handler) => handler.onDown(left, reason));
     this.#connectSoon(left, right);
+  }
+
+  /** The protocol versions of the running nodes that `node` can reach. */
+  versionsAround(node: NodeName): ReadonlyMap<NodeName, SpokenVersions> {
+    return new Map(
+      [...this.#endpoints]
+        .filter(([other]) => other !== node && !this.#isCut(node, other) && !this.#isCut(other, node))
+        .map(([other, { oldestVersion, newestVersion }]) => [other, { oldest: oldestVersion, newest: newestVersion }]),
+    );
   }
 
   /** Closes connections whose protocol version this node has stopped accepting. */
@@ -299,9 +311,12 @@ export class SimulatedTransport implements Transport {
     this.#network.cutOffOlder(this);
   }
 
-  /** No simulated node runs a release before 0.6.0, so there is nothing to find out. */
+  oldestVersionOf(node: NodeName): number | undefined {
+    return this.#network.link(node, this.node).oldestVersion;
+  }
+
   askVersions(): ReturnType<Transport['askVersions']> {
-    return Promise.resolve(new Map());
+    return Promise.resolve(this.#network.versionsAround(this.node));
   }
 
   isUp(node: NodeName): boolean {

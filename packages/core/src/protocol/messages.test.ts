@@ -11,11 +11,8 @@ import { wireShapes } from './wire-shapes.testing.ts';
 
 /** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one that was released. */
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
-  14: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
-  15: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
-  16: '79d758794a274f9059025d337321888bc2af8c085d950c35dc70359b1937b782',
-  17: '52285f212dfbcfe01432d65768a6906d0344edd2ae585034d5aa650a73c19a5c',
   18: '52285f212dfbcfe01432d65768a6906d0344edd2ae585034d5aa650a73c19a5c',
+  19: '52285f212dfbcfe01432d65768a6906d0344edd2ae585034d5aa650a73c19a5c',
 };
 
 /** All versions that this program supports. */

@@ -43,8 +43,9 @@ export class MeridianNode {
   #cancelTick: CancelTimer = () => {};
 
   constructor(givenOptions: NodeOptions) {
-    this.#clusterGate = new ClusterGate(new VersionGate(givenOptions.transport, givenOptions.log));
-    const options = { ...givenOptions, transport: this.#clusterGate };
+    this.#clusterGate = new ClusterGate(givenOptions.transport);
+    // The version gate waits for a peer's ping, which the peer may send only once the cluster gate has sent an origin.
+    const options = { ...givenOptions, transport: new VersionGate(this.#clusterGate, givenOptions.log) };
     const components = connectComponents(options, this.#jobs);
     this.#clusterGate.setMembership(components.context.membership);
     this.#options = options;

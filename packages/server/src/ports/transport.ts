@@ -106,6 +106,8 @@ export interface Transport {
   setNodes(nodes: readonly TransportNode[]): void;
   /** Disconnects and rejects peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
+  /** The oldest version that a peer accepted when it connected. `undefined` if it is not connected. */
+  oldestVersionOf(node: NodeName): number | undefined;
   /**
    * Asks the running nodes which versions they speak, without establishing peer connections. Nodes that do not respond
    * quickly are omitted. It can be called before `start`. The responses are not authenticated by the cluster's secret.

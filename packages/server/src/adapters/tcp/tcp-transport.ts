@@ -218,6 +218,10 @@ class TcpNode implements TcpTransport {
         );
   }
 
+  oldestVersionOf(node: NodeName): number | undefined {
+    return this.#liveLinks.get(node)?.main.peerOldestVersion;
+  }
+
   async askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>> {
     const tls = this.#options.tls?.mode === 'require' ? this.#options.tls : undefined;
     const versionsByNode = new Map<NodeName, SpokenVersions>();

@@ -74,6 +74,9 @@ class Below implements Transport {
   relayTo(): undefined {}
   readonly newestVersion = 10;
   requireVersion(): void {}
+  oldestVersionOf(): undefined {
+    return undefined;
+  }
   askVersions(): ReturnType<Transport['askVersions']> {
     return Promise.resolve(new Map());
   }

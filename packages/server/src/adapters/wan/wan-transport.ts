@@ -150,6 +150,10 @@ export class WanTransport implements Transport {
     this.#inner.requireVersion(version);
   }
 
+  oldestVersionOf(node: NodeName): number | undefined {
+    return this.#inner.oldestVersionOf(node);
+  }
+
   askVersions(): ReturnType<Transport['askVersions']> {
     return this.#inner.askVersions();
   }

@@ -34,15 +34,19 @@ async function upgrading({ store, clock }: StoreAlone, situation: Partial<typeof
   return { upgrade: new Upgrade({ ...parts, store, clock }), peer, required };
 }
 
-describe('a store from before 0.6.0', () => {
-  it('is left as it was while another node may go back to such a release', () =>
+describe('a store that does not require the previous release', () => {
+  it.each([
+    ['an older one', TOO_OLD],
+    ['a blank disk', NEWEST],
+  ])('is left as it was while another node accepts an older protocol: %s', (_what, madeBy) =>
     onStore(async (alone) => {
-      const { upgrade, required } = await upgrading(alone, { madeBy: TOO_OLD, oldest: TOO_OLD });
-      await expect(upgrade.start()).rejects.toThrow('not finished at eu-1');
+      const { upgrade, required } = await upgrading(alone, { madeBy, oldest: TOO_OLD });
+      await expect(upgrade.start()).rejects.toThrow(/not finished at eu-1\. Stop all nodes/);
       expect(required()).toEqual([undefined, undefined]);
-    }));
+    }),
+  );
 
-  it.each([{}, { oldest: TOO_OLD, isRetired: true }])('is otherwise closed to such releases: %j', (situation) =>
+  it.each([{}, { oldest: TOO_OLD, isRetired: true }])('otherwise comes to require it: %j', (situation) =>
     onStore(async (alone) => {
       const { upgrade, required } = await upgrading(alone, { madeBy: TOO_OLD, ...situation });
       await upgrade.start();

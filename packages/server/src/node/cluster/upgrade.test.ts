@@ -1,6 +1,6 @@
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { PING } from '@meridian/core/protocol/messages';
+import { ORIGIN, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -124,7 +124,7 @@ describe('an upgrade from the previous release', () => {
   });
 });
 
-describe('the features of 0.6.0', () => {
+describe('the features of the previous release', () => {
   async function expectOnlyThose(cluster: TestCluster): Promise<void> {
     for (const node of NODES) {
       const { namespaces } = cluster.node(node).service;
@@ -224,28 +224,33 @@ describe('a cluster with disks of the previous release', () => {
 });
 
 describe('a node of the previous release whose own upgrade is not finished', () => {
-  it('gets no message, is named with what to do, and is taken in once it has finished', () =>
+  it('gets only an origin, is named with what to do, and is taken in once it has finished', () =>
     onReleased({ us: 1, eu: 1 }, async (cluster) => {
       cluster.crash('us-1');
+      const tooOld = PROTOCOL_VERSION_MIN - 1;
+      Object.assign(cluster.member('eu-1').process?.transport ?? {}, { oldestVersion: tooOld });
+      // It does not respond at the start, so only its connection shows what it accepts.
+      cluster.split('us-1', 'eu-1');
       let [isFinished, sentToIt] = [false, 0];
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1') sentToIt += 1;
+        if (from === 'us-1') sentToIt += message[KIND] === ORIGIN ? 0 : 1;
         else if (message[KIND] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
-            if (extra[0] === EXTRA.versions) extra[1] = ['0.6.0', 13, 13];
+            if (extra[0] === EXTRA.versions) extra[1] = ['0.11.0', tooOld, tooOld];
         return true;
       };
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
+      cluster.simulated.network.heal();
       await cluster.time.sleep(TOLD_MS);
       await cluster.put('us-1', 'k', 'written meanwhile');
       await cluster.time.sleep(TOLD_MS);
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
       expect(sentToIt).toBe(0);
-      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.6\.0 is not finished.*meridian upgrade finish/);
+      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.11\.0 is not finished.*Stop all nodes/);
       isFinished = true;
       await cluster.settle();
       expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
-      expect(await health()).not.toContain('0.6.0 is not finished');
+      expect(await health()).not.toContain('0.11.0 is not finished');
     }));
 });
 

@@ -8,13 +8,13 @@
 // wait for retired stores, which are rejected if they return with the previous release. A node also enables the
 // features as soon as any peer reports them enabled, so a new disk does not depend on stores that are down.
 //
-// The features of `PROTOCOL_VERSION_MIN` (release 0.6.0) cannot be turned off. So `start` makes the store require that
+// The features of `PROTOCOL_VERSION_MIN` cannot be turned off. So `start` makes the store require that
 // version, and `version-gate.ts` keeps out the nodes whose stores do not require it.
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/base/ids';
 import type { AnnouncedVersions } from '@meridian/core/protocol/extra-fields';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Store } from '../../ports/store.ts';
@@ -28,7 +28,7 @@ import type { UpgradeService, UpgradeStatus } from '../service/status.ts';
 import type { Peer } from './peer.ts';
 import type { Peers } from './peers.ts';
 
-/** The protocol version of release 0.1.0, whose stores have no metadata entry with their versions. */
+/** The protocol version of the first release, whose stores have no metadata entry with their versions. */
 const FIRST_RELEASE = 9;
 
 /** How long a request waits for a new cluster to enable its features, which takes a few pings. */
@@ -55,7 +55,7 @@ export interface UpgradeDependencies {
   readonly isRetired: (store: StoreName) => boolean;
   readonly clock: Clock;
   readonly log: Log;
-  /** The release number of this program, such as `0.6.0`, as opposed to its protocol version. */
+  /** The release number of this program, such as `0.11.0`, as opposed to its protocol version. */
   readonly program: string;
 }
 
@@ -89,15 +89,16 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Locks releases before 0.6.0 out of the store, and sets the protocol version that the transport requires of
+   * Makes the store require `PROTOCOL_VERSION_MIN`, and sets the protocol version that the transport requires of
    * peers. Call it before the node writes anything, and before the transport starts.
-   * @throws if the store is from a release before 0.6.0, and other nodes still run such a release or may roll back to
-   * one. The store is then left unchanged
+   * @throws if the store does not require that version yet, and neither does that of a running node. The store's
+   * versions are then left unchanged
    */
   async start(): Promise<void> {
     const { store, transport, log } = this.#dependencies;
     const isOld = Math.max(this.#storedVersions.madeBy, this.#storedVersions.needed) < PROTOCOL_VERSION_MIN;
-    if (isOld) await this.#rejectOldCluster();
+    // A blank disk asks too, because it may replace a disk of such a cluster.
+    if (this.#storedVersions.needed < PROTOCOL_VERSION_MIN) await this.#rejectOldCluster();
     while (!this.isEnabled(PROTOCOL_VERSION_MIN)) {
       await store.requireVersion(PROTOCOL_VERSION_MIN);
       // Compare and set, because another node of a shared store may have recorded higher versions meanwhile.
@@ -109,7 +110,7 @@ export class Upgrade implements UpgradeService {
     if (isOld)
       log.warn(
         { event: 'upgrade.store_converted' },
-        'the store was upgraded; releases before 0.6.0 can no longer open it',
+        'the store was upgraded; releases before 0.11.0 can no longer open it',
       );
     // A new single-node cluster has no peers to wait for, so even its first write uses the newest rules.
     if (
@@ -122,8 +123,8 @@ export class Upgrade implements UpgradeService {
   }
 
   /**
-   * Throws if other nodes have not finished the upgrade to 0.6.0. This node could not communicate with
-   * them, and could not roll back to their release once it has started serving.
+   * Throws if other nodes have not finished the upgrade to the previous release. This node could not communicate with
+   * them. And once its store requires that release, its pings would finish their upgrade, even after a rollback.
    */
   async #rejectOldCluster(): Promise<void> {
     // Each node that responds reports the range of protocol versions that it still accepts, from `oldest` on.
@@ -133,7 +134,7 @@ export class Upgrade implements UpgradeService {
     );
     if (outdatedPeers.length === 0) return;
     throw new Error(
-      `the upgrade to 0.6.0 is not finished at ${outdatedPeers.map(({ node }) => node).join(', ')}. Start the former release on this node again, upgrade all nodes to 0.6.0, and run "meridian upgrade finish". Or stop all nodes, and then start them with this version`,
+      `the upgrade to ${PREVIOUS_RELEASE} is not finished at ${outdatedPeers.map(({ node }) => node).join(', ')}. Stop all nodes, and then start them with this version. Or start the former release on this node again, upgrade all nodes to ${PREVIOUS_RELEASE}, and run "meridian upgrade finish"`,
     );
   }
 
@@ -318,8 +319,7 @@ export class Upgrade implements UpgradeService {
     // Lock older programs out first, and only then record `needed`, which the pings report. If the second write is
     // lost, both are repeated later, which is harmless.
     await store.requireVersion(version);
-    // A node of 0.6.0 and a node of this release may finish an upgrade concurrently, each to its own
-    // version. The lower version must not overwrite the higher.
+    // Another node of a shared store may have recorded a higher version meanwhile, which must not be overwritten.
     await this.#persist({ needed: Math.max(this.#storedVersions.needed, version) });
     transport.requireVersion(version);
   }

@@ -8,10 +8,11 @@ import { VersionGate } from './version-gate.ts';
 
 const OLD = 'old' as NodeName;
 
-it('hides a node of the last release until it is admitted, and forgets it when it leaves', async () => {
+it('hides a node that accepts too old a version until it is admitted, and forgets it when it leaves', async () => {
   const [start, heard] = [vi.fn(), vi.fn()];
+  let oldestVersion = PROTOCOL_VERSION_MIN - 1;
   const gate = new VersionGate(
-    stub({ start, newestVersion: PROTOCOL_VERSION_MIN + 1, isUp: () => true, send: () => true }),
+    stub({ start, oldestVersionOf: () => oldestVersion, isUp: () => true, send: () => true }),
     SILENT_LOG,
   );
   await gate.start(stub({ onUp: heard, onDown: heard, onMessage: heard, onPartialMessage: heard }));
@@ -23,9 +24,10 @@ it('hides a node of the last release until it is admitted, and forgets it when i
   expect([gate.isUp(OLD), gate.send(OLD, greeting)]).toEqual([false, false]);
   wire.onDown(OLD, 'closed');
   expect(heard).not.toHaveBeenCalled();
-  wire.onUp(OLD, PROTOCOL_VERSION_MIN + 1);
+  oldestVersion = PROTOCOL_VERSION_MIN;
+  wire.onUp(OLD, PROTOCOL_VERSION_MIN);
   wire.onPartialMessage?.(OLD);
-  expect([gate.isUp(OLD), heard.mock.calls]).toEqual([true, [[OLD, PROTOCOL_VERSION_MIN + 1], [OLD]]]);
+  expect([gate.isUp(OLD), heard.mock.calls]).toEqual([true, [[OLD, PROTOCOL_VERSION_MIN], [OLD]]]);
 });
 
 it('reports a node that is not connected as down, and a message to it as not sent', () => {

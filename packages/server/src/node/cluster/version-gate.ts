@@ -2,19 +2,18 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { announcedVersions, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { HELLO, type Message, PING } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Log } from '../../ports/log.ts';
 import type { ConnectionRejection, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
 
 const UNFINISHED_UPGRADE: ConnectionRejection = {
-  reason:
-    'its upgrade to 0.6.0 is not finished. Run 0.6.0 on all nodes, this one last, and then "meridian upgrade finish"',
+  reason: `its upgrade to ${PREVIOUS_RELEASE} is not finished. Stop all nodes, and then start them with this version`,
   isNotInPeerLayout: false,
   isSettingsMismatch: true,
 };
 
-/** A node of 0.6.0 that is connected, but not admitted. */
+/** A node of the previous release that is connected, but not admitted. */
 interface UnadmittedPeer {
   /** The peer's handshake message, which is delivered once the peer is admitted. */
   hello?: Message;
@@ -22,12 +21,12 @@ interface UnadmittedPeer {
 }
 
 /**
- * A transport that keeps out nodes of release 0.6.0 whose own upgrade is not finished. Such a node can still roll back
- * to 0.5.0, or forward records to a node of that release, which cannot read what this release writes. Also, a single
- * ping from this node would make it finish that upgrade without an operator's decision.
- * The handshake does not distinguish such a node from a node of a new cluster. Its pings do, and it sends
- * a ping immediately. So a node of 0.6.0 is *admitted* (reported as connected) only after a ping shows that it has
- * no unfinished upgrade. Until then, nothing is sent to it, and only its hello is kept.
+ * A transport that keeps out nodes of the previous release whose own upgrade is not finished. Such a node can still
+ * roll back, or forward records to nodes that cannot read what this release writes. Also, a single ping from this node
+ * would make it finish that upgrade without an operator's decision, and cut those nodes off.
+ * Its handshake accepts versions below `PROTOCOL_VERSION_MIN`, but so does that of a node with a new disk. Their pings
+ * differ, and they send a ping immediately. So such a node is *admitted* (reported as connected) only after a ping
+ * shows that it has no unfinished upgrade. Until then, nothing is sent to it, and only its hello is kept.
  */
 export class VersionGate extends WrappedTransport {
   readonly #log: Log;
@@ -41,8 +40,7 @@ export class VersionGate extends WrappedTransport {
   start(handler: TransportHandler): Promise<void> {
     return this.inner.start({
       onUp: (node, version) => {
-        // `PROTOCOL_VERSION_MIN` is the protocol version of release 0.6.0.
-        if (version === PROTOCOL_VERSION_MIN && version < this.newestVersion) this.#waiting.set(node, {});
+        if ((this.inner.oldestVersionOf(node) ?? 0) < PROTOCOL_VERSION_MIN) this.#waiting.set(node, {});
         else handler.onUp(node, version);
       },
       onDown: (node, reason) => {
@@ -68,7 +66,7 @@ export class VersionGate extends WrappedTransport {
   }
 
   #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
-    // The peer is admitted if 0.6.0 created its store (`madeBy`), or if its store already requires 0.6.0 (`needed`).
+    // The peer is admitted if its own release created its store (`madeBy`), or if its store requires it (`needed`).
     const [, madeBy = 0, needed = 0] = readExtraField(ping, EXTRA.versions, announcedVersions) ?? [];
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);

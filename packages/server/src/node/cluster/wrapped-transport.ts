@@ -44,6 +44,10 @@ export abstract class WrappedTransport implements Transport {
     this.inner.requireVersion(version);
   }
 
+  oldestVersionOf(node: NodeName): number | undefined {
+    return this.inner.oldestVersionOf(node);
+  }
+
   askVersions(): ReturnType<Transport['askVersions']> {
     return this.inner.askVersions();
   }

@@ -98,14 +98,14 @@ describe('the handshake', () => {
   });
 
   it('reports at both ends that there is no common version', () => {
-    const [old, today] = [{ versions: { oldest: 9, newest: 11 } }, { versions: { oldest: 14, newest: 15 } }];
+    const [old, today] = [{ versions: { oldest: 14, newest: 17 } }, { versions: { oldest: 18, newest: 19 } }];
     expect(converse(self('a', old), 'b', self('b', today))).toEqual({
-      atDialer: 'version: the peer refused: it uses protocol version 15, this node 9 to 11',
+      atDialer: 'version: the peer refused: it uses protocol version 19, this node 14 to 17',
       atListener:
-        'version: it uses protocol version 11, this node 14 to 15. Upgrade it to 0.6.0, and finish that upgrade first',
+        'version: it uses protocol version 17, this node 18 to 19. Upgrade it to 0.11.0 and finish that upgrade first, or stop all nodes and start them with this version',
     });
     expect(converse(self('a', today), 'b', self('b', old)).atListener).toBe(
-      'version: it uses protocol version 14, this node 9 to 11',
+      'version: it uses protocol version 18, this node 14 to 17',
     );
   });
 

@@ -6,7 +6,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../../ports/transport.ts';
 import type { PeerFault } from '../metrics.ts';
 import {
@@ -53,6 +53,8 @@ export type HandshakeStep =
       readonly kind: 'proved';
       readonly peer: NodeName;
       readonly version: number;
+      /** The oldest protocol version that the peer accepts. */
+      readonly peerOldestVersion: number;
       readonly purpose?: ConnectionPurpose | undefined;
       readonly reply?: Uint8Array;
     }
@@ -103,6 +105,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
   const firstFrame = encodeHelloTo(to, self);
   let listenerHello: Uint8Array | undefined;
   let version = 0;
+  let peerOldestVersion = 0;
   let purpose: ConnectionPurpose | undefined;
   return {
     firstFrame,
@@ -121,6 +124,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
         if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
+        peerOldestVersion = frame.versions.oldest;
         // A failed step needs a reason code. None fits an unwanted connection, so `version` stands in.
         if (intent?.isStillWanted?.() === false) return failed('version', 'this node no longer needs the connection');
         purpose = intent?.purpose;
@@ -132,7 +136,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
       if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
       if (!timingSafeEqual(frame.proof, computeProof(self.key, 'listener', firstFrame, listenerHello)))
         return failed('secret', `${quoted(to)} does not know the cluster's secret; give all nodes the same secret`);
-      return { kind: 'proved', peer: to, version, purpose };
+      return { kind: 'proved', peer: to, version, peerOldestVersion, purpose };
     },
   };
 }
@@ -208,7 +212,14 @@ function admit(
     );
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose?.kind === 'relay')
-    return { kind: 'proved', peer, version: newestCommonVersion(self, hello), purpose, reply: proof() };
+    return {
+      kind: 'proved',
+      peer,
+      version: newestCommonVersion(self, hello),
+      peerOldestVersion: hello.versions.oldest,
+      purpose,
+      reply: proof(),
+    };
   // Say this node is A, and B has dialed, although A has the smaller name. B does that only while it is disconnected,
   // to learn whether A would accept it. So if A already has a connection to a B, two nodes are named B.
   const existingAddress = self.establishedPeerAddress?.(peer);
@@ -332,7 +343,10 @@ function rejectionWithReply(self: LocalHandshakeInfo, reason: RejectionReason, t
 }
 
 function versionMismatchText(version: number, self: LocalHandshakeInfo): string {
-  const advice = version < PROTOCOL_VERSION_MIN ? '. Upgrade it to 0.6.0, and finish that upgrade first' : '';
+  const advice =
+    version < PROTOCOL_VERSION_MIN
+      ? `. Upgrade it to ${PREVIOUS_RELEASE} and finish that upgrade first, or stop all nodes and start them with this version`
+      : '';
   return `it uses protocol version ${version}, this node ${supportedVersionsText(self)}${advice}`;
 }
 
