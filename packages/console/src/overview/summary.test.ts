@@ -15,6 +15,7 @@ function region(name: string, unreachable: readonly string[] = [], more: Partial
     version: '0.3.0',
     problems: [],
     unreachable,
+    troubledLinks: [],
     ...standing,
   };
   return { name, latitude: 0, longitude: 0, nodes: [node], ...standing };
