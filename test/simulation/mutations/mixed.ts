@@ -269,6 +269,17 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
   },
+  'overlap-overlooks-merges': {
+    rule: "a write that rejects overlaps is rejected after a merge in its client's region",
+    edits: [
+      {
+        file: 'packages/core/src/record/write/unseen-writes.ts',
+        find: "kind === 'field' && dot.store === store",
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('updates', 'updateSurvivesRestartOfItsNode'),
+  },
   'put-refuses-overlap-unasked': {
     rule: 'a write with an old context is rejected only if its client has asked for that',
     edits: [

@@ -145,7 +145,7 @@ async function withoutLostUpdate(
     const read = await cluster.node(node).service.keyValues.get(namespace, key, optionsOf());
     const next = String(Number(valuesOf(read)[0]) + 1);
     const code = await codeOf(
-      cluster.put(node, key, next, { in: namespace, context: read.head.context, rejectsOverlap: true }),
+      cluster.put(node, key, next, { in: namespace, context: read.head.context, rejectsOverlap: 'region' }),
     );
     ok(code === 'no error' || code === 'CONDITION_FAILED', `${node} answers ${code}`);
     return code === 'no error';

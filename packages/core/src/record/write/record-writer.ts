@@ -54,7 +54,7 @@ import {
 import { overwrite } from './overwrite.ts';
 import { hasSeenUnknownPartOfCount, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
-import { hasUnseenFieldChangeBy, hasUnseenWrite } from './unseen-writes.ts';
+import { hasUnseenFieldChangeBy, hasUnseenWrite, type RejectedOverlap } from './unseen-writes.ts';
 import {
   collectEarlierWins,
   computeSeenWrites,
@@ -169,7 +169,7 @@ export class RecordWriter {
    * Whether a write has arrived since the client's read, so that the client's write must fail. With `all`, any write
    * counts. With `region`, the check is for puts, deletes and field changes that this store made.
    */
-  hasInterveningWrite(context: Context, by: 'region' | 'all'): boolean {
+  hasInterveningWrite(context: Context, by: RejectedOverlap): boolean {
     const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
     const sawNothing = context.vector.size === 0 && !context.extraDot && context.valueSelector === undefined;
     // If the read found nothing, a value that has since been created and removed again does not matter.

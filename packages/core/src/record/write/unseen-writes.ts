@@ -14,12 +14,10 @@ import type { Sibling, VersionedRecord } from '../entries/record.ts';
 
 /**
  * Which writes since the client's read make its write fail:
- * - `false`: none;
- * - `true`: puts and deletes made in the client's region;
- * - `region`: those, and also partial updates that set or removed a field in that region;
+ * - `region`: puts, deletes and partial updates that set or removed a field, if they were made in the client's region;
  * - `all`: any write that has reached the replica.
  */
-export type RejectedOverlap = boolean | 'region' | 'all';
+export type RejectedOverlap = 'region' | 'all';
 
 /** Whether the record has anything that the client has not seen. */
 export function hasUnseenWrite(record: VersionedRecord, context: Context): boolean {

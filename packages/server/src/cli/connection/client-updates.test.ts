@@ -199,10 +199,15 @@ describe('an update beside a concurrent write', () => {
     expect(node.requests.at(-1)?.method).toBe('PATCH');
   });
 
-  it('is not overwritten by the update of an older client', async () => {
+  it.each([
+    ['an update', () => setting({ count: 1 })],
+    ['a merge', () => client().merge('key', { count: 1 })],
+  ])('keeps %s from a put or delete that rejects overlaps', async (_what, write) => {
     const { context } = await client().put('key', { count: 0 });
-    await setting({ count: 1 });
-    await expect(client().put('key', { count: 1 }, { context, overlap: 'refuse' })).rejects.toThrow('CONDITION_FAILED');
+    await write();
+    const options = { context, overlap: 'refuse' } as const;
+    await expect(client().put('key', { count: 1 }, options)).rejects.toThrow('CONDITION_FAILED');
+    await expect(client().delete('key', options)).rejects.toThrow('CONDITION_FAILED');
   });
 
   it('with `whole` leaves a sibling what only that one has', async () => {

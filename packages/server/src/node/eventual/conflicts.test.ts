@@ -33,7 +33,7 @@ describe('a write that rejects overlaps', () => {
       const update = async (node: string): Promise<void> => {
         const read = await keysAt(cluster, node).get('carts', 'k', optionsOf());
         const next = Number(valuesOf(read)[0] ?? 0) + 1;
-        const options = { in: 'carts', context: read.head.context, rejectsOverlap: true };
+        const options = { in: 'carts', context: read.head.context, rejectsOverlap: 'region' } as const;
         if ((await codeOf(cluster.put(node, 'k', String(next), options))) === 'CONDITION_FAILED') return update(node);
         expect(Number(await cluster.get(node, 'k', { in: 'carts' }))).toBeGreaterThanOrEqual(next);
       };
@@ -43,7 +43,7 @@ describe('a write that rejects overlaps', () => {
     }),
   );
 
-  it('is rejected after a delete, and not after a merge or a write of another region', () =>
+  it('is rejected after a delete or a merge, and not after a write of another region', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Keeps the tombstone from being removed.
       cluster.crash('ap-1');
@@ -52,9 +52,10 @@ describe('a write that rejects overlaps', () => {
         const context = await contextAt(cluster, 'us-1');
         await between();
         await cluster.settle();
-        return codeOf(cluster.put('us-1', 'k', '{"a":1}', { context, rejectsOverlap: true }));
+        return codeOf(cluster.put('us-1', 'k', '{"a":1}', { context, rejectsOverlap: 'region' }));
       };
-      expect(await after(() => merge(cluster, 'us-1', { b: 1 }))).toBe('no error');
+      expect(await after(() => merge(cluster, 'us-1', { b: 1 }))).toBe('CONDITION_FAILED');
+      expect(await after(() => merge(cluster, 'eu-1', { b: 2 }))).toBe('no error');
       expect(await after(() => cluster.put('eu-1', 'k', '{}'))).toBe('no error');
       expect(await after(() => keysAt(cluster, 'us-1').delete('default', 'k', undefined, optionsOf()))).toBe(
         'CONDITION_FAILED',
@@ -62,7 +63,7 @@ describe('a write that rejects overlaps', () => {
       const replacedElsewhere = async () =>
         cluster.put('eu-1', 'k', '2', { context: (await cluster.put('us-1', 'k', '1')).head.context });
       expect(await after(replacedElsewhere)).toBe('CONDITION_FAILED');
-      expect(await codeOf(cluster.put('us-1', 'k', '{}', { rejectsOverlap: true }))).toBe('INVALID_PARAMETER');
+      expect(await codeOf(cluster.put('us-1', 'k', '{}', { rejectsOverlap: 'region' }))).toBe('INVALID_PARAMETER');
     }));
 
   it.each([
@@ -78,7 +79,7 @@ describe('a write that rejects overlaps', () => {
       await cluster.time.sleep(3_000);
       if (node) await count(node, 1);
       await cluster.time.sleep(500);
-      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, rejectsOverlap: true }))).toBe(code);
+      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, rejectsOverlap: 'region' }))).toBe(code);
       expect(await cluster.get('us-1', 'k')).toEqual([shown]);
     }),
   );
@@ -90,7 +91,13 @@ describe('a write that rejects overlaps', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const put = (context?: string) => {
         const value = { body: bytesOf({ user: 1 }), contentType: 'application/json', ttlSeconds: 60 };
-        return keysAt(cluster, 'us-1').put('default', 'k', value, context, optionsOf({ rejectsOverlap: !!context }));
+        return keysAt(cluster, 'us-1').put(
+          'default',
+          'k',
+          value,
+          context,
+          optionsOf({ rejectsOverlap: context ? 'region' : undefined }),
+        );
       };
       await put();
       const context = await contextAt(cluster, 'us-1');

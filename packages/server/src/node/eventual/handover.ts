@@ -192,17 +192,17 @@ export class Handover {
     const { clusterClock, localStore, peers, self } = this.#context;
     const accessesWithRead = accesses.filter(dependsOnRead);
     const records = await localStore.readAllBytes(accessesWithRead.map(({ key }) => key));
-    for (const [at, { key, update, rejectsOverlap, context = EMPTY_CONTEXT }] of accessesWithRead.entries()) {
+    for (const [at, { key, update, context = EMPTY_CONTEXT }] of accessesWithRead.entries()) {
       const bytes = records[at];
       const record = bytes && isReadable(bytes) ? decodeRowAsRecord(bytes) : undefined;
       // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
-      // rejected if there are puts or deletes that it has not seen. With `'region'`, field updates also reject it.
+      // rejected if there are puts, deletes or field updates that it has not seen.
       const hasUnseenWriteFrom = (store: StoreId): boolean =>
         peers.bestNodeOfStore(storeNameOf(store))?.region === self.region &&
         (update
           ? hasWrittenSince(record, context, store)
           : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
-            (rejectsOverlap === 'region' && hasUnseenFieldChangeBy(store, record as VersionedRecord, context)));
+            hasUnseenFieldChangeBy(store, record as VersionedRecord, context));
       if ([...(record?.vector.keys() ?? [])].some(hasUnseenWriteFrom)) throw changedSinceReadError(key);
     }
   }

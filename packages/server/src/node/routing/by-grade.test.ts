@@ -11,8 +11,8 @@ it.each<[Partial<RequestOptions>, Grade, string]>([
   [{ level: 'eventual' }, SLOW, 'stays'],
   [{ level: 'eventual' }, VERY_SLOW, 'leaves'],
   [{ isOrderedWithUpdates: true }, VERY_SLOW, 'stays'],
-  [{ rejectsOverlap: true }, VERY_SLOW, 'stays'],
-  [{ rejectsOverlap: true }, UNAVAILABLE, 'leaves'],
+  [{ rejectsOverlap: 'region' }, VERY_SLOW, 'stays'],
+  [{ rejectsOverlap: 'region' }, UNAVAILABLE, 'leaves'],
 ])('a request with %j, in a region whose replica has grade %i, %s', (options, grade, choice) => {
   const order = compareByGradeAndDistance(
     { grade, distance: 0 },

@@ -133,20 +133,16 @@ async function patch(
   const editOrPromise = parseEdit(combineBodyAndQuery(request), http.limits.valueBytesMax);
   const edit = editOrPromise instanceof Promise ? await editOrPromise : editOrPromise;
   if (!options.rejectsOverlap) rejectMergeWithContext(request, edit);
-  // `rejectsOverlap` comes from the header `Meridian-Overlap`, which asks to reject the update if the key was written
-  // since the client's read:
-  // - `'all'` (header `refuse-all`): by any write that has reached the replica.
-  // - `'region'` (`refuse-region`): by a write in this region.
-  // - `true` (`refuse`): like `'region'`, but only for a merge. Programs may send it with every write, and releases up
-  //   to 0.5.0 ignored it for an increment or a TTL change.
-  const checksOverlap = options.rejectsOverlap === true ? edit.kind === 'merge' : options.rejectsOverlap;
+  // Programs may send `refuse` with every write. An increment or a TTL change overwrites nothing, and so ignores it.
+  const checksOverlap =
+    options.rejectsOverlap && (edit.kind === 'merge' || request.headers['meridian-overlap'] !== 'refuse');
   const result = await (checksOverlap
     ? editIfUnchanged(writes, request, edit, options)
     : writes.edit(
         namespaceFromPath(request),
         key,
         edit,
-        options.rejectsOverlap ? { ...options, rejectsOverlap: false } : options,
+        options.rejectsOverlap ? { ...options, rejectsOverlap: undefined } : options,
       ));
   sendWriteResult(http, request, reply, result.existed ? 200 : 201, key, result);
 }
@@ -165,11 +161,7 @@ async function editIfUnchanged(
     action: { kind: 'edit', edit },
     context: contextTokenOf(request),
   } as const;
-  const rejectsOverlap = options.rejectsOverlap === 'all' ? 'all' : 'region';
-  const [outcome] = await writes.writeEach(namespaceFromPath(request), [mutation], {
-    ...options,
-    rejectsOverlap,
-  });
+  const [outcome] = await writes.writeEach(namespaceFromPath(request), [mutation], options);
   return unwrapOutcome(outcome as Outcome<KeyWriteResult>);
 }
 

@@ -57,12 +57,7 @@ export interface KeyWrite<MutationType = Mutation> {
   readonly update?: UpdateSteps | undefined;
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
-  /**
-   * Set if the client prefers a rejection to a conflict. It says which writes since the client's read are a reason:
-   * - `true`: puts and deletes that this store made. They reject a put or a delete;
-   * - `'region'`: puts, deletes and field changes that this store made. They reject any write;
-   * - `'all'`: any write that has reached this store. It rejects any write.
-   */
+  /** Set if the client prefers a rejection to a conflict. Here, the client's region means this store. */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
@@ -145,8 +140,7 @@ export function computeNextRecord(
   if (update && (hadValue !== update.hadValue || hasWrittenSince(storedRecord, context, store)))
     throw changedSinceReadError(key);
 
-  // This checks `'region'` and `'all'`. `writer.overwrite` below checks `true`.
-  if (context && typeof rejectsOverlap === 'string' && writer.hasInterveningWrite(context, rejectsOverlap))
+  if (context && rejectsOverlap && writer.hasInterveningWrite(context, rejectsOverlap))
     throw changedSinceReadError(key);
   // Whether the client has read writes that have not reached this store, whatever the mutation. A delete must then
   // store a tombstone even if there is no value here, or those writes would survive it.
