@@ -48,7 +48,7 @@ const LAYERS = {
     CLIENT,
     [
       ...['runtime', 'json', 'api', 'arguments', 'http', 'transport', 'sending', 'requests'],
-      ...['watch', 'calls', 'transaction', 'reports', 'released'],
+      ...['watch', 'calls', 'transaction', 'reports'],
     ],
   ],
   strong: [`${S}/node/strong`, ['contention', 'registers', 'transactions']],
@@ -181,7 +181,7 @@ module.exports = {
     only(
       'bulk-imports-client-errors',
       `${S}/bulk`,
-      { folders: [`${CLIENT}/released/errors`, `${CORE}/base/backoff`, `${S}/bulk/`] },
+      { folders: [`${CLIENT}/api/errors`, `${CORE}/base/backoff`, `${S}/bulk/`] },
       'import and restore share this code, so it knows neither, and its caller supplies the pauses',
     ),
     only(
@@ -239,7 +239,7 @@ module.exports = {
           CONSOLE,
           CLIENT,
           `${CORE}/cluster/access/(grants|permissions)`,
-          `${CORE}/base/(glob|replica-states)`,
+          `${CORE}/base/(bearer-token|glob|replica-states)`,
           '^node_modules/preact/',
         ],
       },

@@ -1,7 +1,7 @@
 // Builds what the npm package contains: the server, the client as JavaScript with its types, and `meridian/testing`.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { linkNode } from './link-node.mjs';
 import { thisMachine, whyUnsupported } from './platform.mjs';
@@ -21,10 +21,8 @@ await writeTesting(join(server, 'dist/testing'));
 
 const client = join(root, 'packages/client');
 const clientDist = join(client, 'dist');
-/** The paths that programs can import, each with its source. No other module is exported. */
-const entries = Object.entries(JSON.parse(readFileSync(join(client, 'package.json'), 'utf8')).exports).filter(
-  ([path]) => path !== '.',
-);
+/** The modules that programs can import. `exports` in package.json and in package.mjs publishes them. */
+const ENTRIES = ['index', 'client', 'exact-json'];
 rmSync(clientDist, { recursive: true, force: true });
 const tsc = join(root, 'node_modules/.bin/tsc');
 if (existsSync(tsc)) {
@@ -33,12 +31,9 @@ if (existsSync(tsc)) {
     cwd: root,
     stdio: 'inherit',
   });
-  for (const [path, source] of entries) {
-    const file = join(clientDist, 'client/src', `${path}.d.ts`);
-    const declarations = join(clientDist, 'types/client', source.replace(/\.ts$/, '.js'));
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, `export * from '${relative(dirname(file), declarations)}';\n`);
-  }
+  mkdirSync(join(clientDist, 'client/src'), { recursive: true });
+  for (const name of ENTRIES)
+    writeFileSync(join(clientDist, `client/src/${name}.d.ts`), `export * from '../../types/client/src/${name}.js';\n`);
 } else {
   console.error('The development packages are not installed, so the client is built without type declarations.');
 }
@@ -53,7 +48,7 @@ await bundleInto('packages/client/src/index.ts', join(root, 'packages/client/dis
  */
 async function bundleClient(directory, alias) {
   const one = await rolldown({
-    input: Object.fromEntries(entries.map(([path, source]) => [path.slice('./'.length), join(client, source)])),
+    input: ENTRIES.map((name) => join(client, `src/${name}.ts`)),
     platform: 'neutral',
     resolve: { alias },
     transform: { target: 'es2022' },

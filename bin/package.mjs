@@ -23,6 +23,11 @@ const { name, version, license, type } = JSON.parse(readFileSync(join(client, 'p
 /** Bundlers for browsers and edge runtimes get the build without Node's transport. */
 const portable = (name) =>
   Object.fromEntries(['browser', 'workerd', 'edge-light'].map((key) => [key, { import: `./portable/${name}.js` }]));
+const subpath = (name) => ({
+  types: `./client/src/${name}.d.ts`,
+  ...portable(name),
+  default: `./client/src/${name}.js`,
+});
 const manifest = {
   name,
   version,
@@ -42,8 +47,8 @@ const manifest = {
       require: './client.cjs',
       default: './client/src/index.js',
     },
-    './*': { types: './client/src/*.d.ts', ...portable('*'), default: './client/src/*.js' },
-    './internal/*': null,
+    './client': subpath('client'),
+    './exact-json': subpath('exact-json'),
   },
 };
 writeFileSync(join(compiled, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);

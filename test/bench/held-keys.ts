@@ -1,4 +1,4 @@
-import { partitionOf } from '@meridian/client/partition';
+import { partitionOf } from '@meridian/client/sending/partition';
 import { HttpClient } from './http-client.ts';
 import { KEYS, keyOf } from './workload.ts';
 

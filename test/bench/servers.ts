@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LayoutPlan } from '@meridian/client/types';
+import type { LayoutPlan } from '@meridian/client/api/types';
 import { releasedProgram } from '../released/program.ts';
 import type { Release } from '../released/releases.ts';
 import { layoutIn } from '../support/layout-in-file.ts';

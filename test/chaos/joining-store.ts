@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LayoutChange, WantedLayout } from '@meridian/client/types';
+import type { LayoutChange, WantedLayout } from '@meridian/client/api/types';
 import type { Cluster } from '../support/cluster.ts';
 import { type ClusterFile, type FileNode, layoutIn } from '../support/layout-in-file.ts';
 import type { MeridianProcess } from '../support/meridian-process.ts';

@@ -1,5 +1,5 @@
 import { MeridianClient } from '@meridian/client';
-import type { ClientOptions } from '@meridian/client/options';
+import type { ClientOptions } from '@meridian/client/api/options';
 import type { ServedNode } from '@meridian/server/cli/served-node.testing';
 
 export const isAutomatic = (body: unknown): boolean => String(body).startsWith('{"automatic":true');

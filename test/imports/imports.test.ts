@@ -24,7 +24,7 @@ const LAYERS = [
   [
     'client',
     'packages/client/src',
-    'runtime json api arguments http transport sending requests watch calls transaction reports released',
+    'runtime json api arguments http transport sending requests watch calls transaction reports',
   ],
   ['strong', `${NODE}/strong`, 'contention registers transactions'],
   ['restore', 'packages/server/src/restore', 'contract points merge losses read compare plan write manage'],

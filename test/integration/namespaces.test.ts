@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import type { LedgerItem, NamespaceInfo } from '@meridian/client/types';
+import type { LedgerItem, NamespaceInfo } from '@meridian/client/api/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { comparable, contentsOf } from '../support/changes.ts';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';

@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Receipt } from '@meridian/client/types';
+import type { Receipt } from '@meridian/client/api/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Demo, REGIONS, type Region, startDemo } from '../support/demo.ts';
 import { eventually } from '../support/eventually.ts';

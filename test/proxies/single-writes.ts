@@ -2,9 +2,9 @@
 // real.
 
 import { isDeepStrictEqual } from 'node:util';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
-import { mayBeApplied } from '@meridian/client/retries';
+import { mayBeApplied } from '@meridian/client/http/outcomes';
 import { expect } from 'vitest';
 import { freshName, STRONG } from './proxied-cluster.ts';
 

@@ -1,8 +1,8 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { WanChange } from '@meridian/client/api/types';
 import { type ClientOptions, MeridianClient } from '@meridian/client/client';
-import type { WanChange } from '@meridian/client/types';
 import { createSecretFile } from '@meridian/server/config/secret-file';
 import { eventually } from './eventually.ts';
 import { freeBasePort } from './free-ports.ts';

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import type { WantedLayout } from '@meridian/client/types';
+import type { WantedLayout } from '@meridian/client/api/types';
 
 export interface FileNode {
   readonly name: string;

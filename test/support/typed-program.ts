@@ -1,13 +1,13 @@
 import {
   type ClientOptions,
   type ClusterOptions,
+  type Level,
   MeridianClient,
   MeridianRequestError,
   MeridianUnreachableError,
   type ReadEntry,
 } from '@meridian/client';
-import { MeridianClient as ByOldPath } from '@meridian/client/client';
-import type { Level } from '@meridian/client/types';
+import { MeridianClient as BySubpath } from '@meridian/client/client';
 
 /** Compiled in strict projects outside of this checkout, to test the types of the client package. It never runs. */
 interface Cart {
@@ -36,10 +36,10 @@ export const nowhere = () => new MeridianClient({ namespace: 'carts' });
 
 /** A fake client, as in the tests of a program that does not use value types. */
 export const fake: Pick<MeridianClient, 'get'> = {
-  get: async (key: string): Promise<ReadEntry | undefined> => new ByOldPath(one).get(key),
+  get: async (key: string): Promise<ReadEntry | undefined> => new BySubpath(one).get(key),
 };
 
-export class Counted extends ByOldPath {
+export class Counted extends BySubpath {
   count = 0;
 
   override async get(key: string): Promise<ReadEntry | undefined> {

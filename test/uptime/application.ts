@@ -1,8 +1,8 @@
 // An application that makes every kind of call at a fixed rate, and notes what it notices of an event.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
 
 export const EVENTUAL = 'shop';
 export const STRONG = 'ledger';

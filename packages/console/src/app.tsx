@@ -1,6 +1,6 @@
 // The console's root component: login, navigation, and the views that the user's permissions allow.
 
-import type { NamespaceInfo } from '@meridian/client/types';
+import type { NamespaceInfo } from '@meridian/client/api/types';
 import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';

@@ -1,7 +1,7 @@
 // The Backups view: the state of each store's last backup.
 
+import type { BackupStatus } from '@meridian/client/api/types';
 import { bytesText, countText, durationText } from '@meridian/client/reports/figures';
-import type { BackupStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';

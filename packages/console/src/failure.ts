@@ -1,6 +1,6 @@
 // Describes and classifies request errors for the console.
 
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 
 /** A human-readable description of an error. */
 export function failureText(error: unknown): string {

@@ -1,6 +1,6 @@
+import type { ReadEntry } from '@meridian/client/api/types';
+import { jsonText } from '@meridian/client/arguments/json-text';
 import { MeridianClient } from '@meridian/client/client';
-import { jsonText } from '@meridian/client/json-text';
-import type { ReadEntry } from '@meridian/client/types';
 import fc from 'fast-check';
 import { toChildArray, type VNode } from 'preact';
 import { expect, it, vi } from 'vitest';

@@ -1,6 +1,6 @@
 // The login form, shown when the node requires a token.
 
-import { isBearerToken } from '@meridian/client/token';
+import { isBearerToken } from '@meridian/core/base/bearer-token';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 

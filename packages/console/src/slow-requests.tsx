@@ -1,7 +1,7 @@
 // The table of a node's slowest requests, with the time that each spent waiting for other nodes.
 
+import type { SlowRequest } from '@meridian/client/api/types';
 import { countText, durationText } from '@meridian/client/reports/figures';
-import type { SlowRequest } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';

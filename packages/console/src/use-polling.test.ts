@@ -1,4 +1,4 @@
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { expect, it, vi } from 'vitest';
 import { mounted } from './hooks.testing.ts';
 import { usePolling } from './use-polling.ts';

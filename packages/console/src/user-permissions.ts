@@ -1,6 +1,6 @@
 // Evaluates the user's grants in the browser, with the same permission checks as the server.
 
-import type { Grant as ApiGrant } from '@meridian/client/types';
+import type { Grant as ApiGrant } from '@meridian/client/api/types';
 import type { Grant, Verb } from '@meridian/core/cluster/access/grants';
 import { allows, allowsOnCluster, permissionsOf } from '@meridian/core/cluster/access/permissions';
 

@@ -17,11 +17,12 @@ import { demoFrom } from './installed-demo.testing.ts';
 
 const PROGRAM = `
 import { MeridianClient } from '@meridian/client';
-import { MeridianClient as ByOldPath } from '@meridian/client/client';
+import { MeridianClient as BySubpath } from '@meridian/client/client';
+import { parseExact } from '@meridian/client/exact-json';
 
 const endpoints = process.argv.slice(2);
 await new MeridianClient({ endpoints: ['http://127.0.0.1:1', ...endpoints] }).put('cart:7', { items: 3 });
-const entry = await new ByOldPath({ endpoint: endpoints[1] }).get('cart:7', { consistency: 'quorum' });
+const entry = await new BySubpath({ endpoint: endpoints[1], parse: parseExact }).get('cart:7', { consistency: 'quorum' });
 console.log(entry.value.items);
 `;
 
@@ -46,7 +47,7 @@ beforeAll(async () => {
 afterAll(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
 
 /** The client that comes with the server. */
-const withServer = (source: string) => source.replaceAll('@meridian/client', 'meridian/client');
+const withServer = (source: string) => source.replaceAll(/@meridian\/client(\/client)?/g, 'meridian/client');
 const STRICT = ['--strict', '--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess', '--noImplicitOverride'];
 
 async function compile(project: string, flags: readonly string[], ...files: readonly string[]): Promise<void> {
@@ -113,6 +114,26 @@ describe('the packages, installed outside of the checkout', () => {
       expect(await printed('locks')).toEqual(['written by holder 1', '']);
       expect(await printed('transactions')).toEqual(['70', 'a out-of-bounds', '']);
     });
+  });
+
+  it('publish only the documented modules and values', async () => {
+    const program = `for (const path of ['', '/client', '/exact-json', '/errors', '/index', '/internal/all'])
+      console.log(await import(process.argv[1] + path).then((names) => Object.keys(names).join(), ({ code }) => code));`;
+    const exportsOf = async (project: string, name: string) =>
+      (await runProgram(project, process.execPath, ['--input-type=module', '-e', program, name])).trim().split('\n');
+    const [index, hidden] = [
+      'MeridianClient,MeridianRequestError,MeridianUnreachableError',
+      'ERR_PACKAGE_PATH_NOT_EXPORTED',
+    ];
+    expect(await exportsOf(client, '@meridian/client')).toEqual([
+      index,
+      'MeridianClient',
+      'parseExact',
+      hidden,
+      hidden,
+      hidden,
+    ]);
+    expect(await exportsOf(server, 'meridian/client')).toEqual([index, hidden, 'parseExact', hidden, hidden, hidden]);
   });
 
   it('have every file that their pages link to', () => {

@@ -1,6 +1,6 @@
 // @module-tag release/operations
 
-import type { Receipt } from '@meridian/client/types';
+import type { Receipt } from '@meridian/client/api/types';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { comparable, contentsOf } from '../../support/changes.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

@@ -5,7 +5,7 @@ import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type { MeridianClient } from '@meridian/client';
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { startCluster } from '@meridian/server/testing/index';
 import type { TestCluster } from '@meridian/server/testing/types';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

@@ -165,29 +165,3 @@ function encodeBase64(bytes: Uint8Array): string {
     chunks.push(String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES)));
   return btoa(chunks.join(''));
 }
-
-/** @deprecated Use `JsonMembers`. */
-export interface EnvelopeTexts {
-  readonly key?: string;
-  readonly value: string;
-  readonly encoding?: string;
-  readonly contentType?: string;
-  readonly ttl?: number | null | undefined;
-  readonly expiresAt?: string;
-}
-
-/** @deprecated Use `jsonObject`. */
-export function envelope(fields: EnvelopeTexts | JsonMembers): string {
-  return jsonObject(fields as JsonMembers);
-}
-
-/** @deprecated Use `contentOf`. */
-export function contentFields(value: unknown, options: PutOptions): EnvelopeTexts {
-  return valueFields(value, options) as unknown as EnvelopeTexts;
-}
-
-/** @deprecated Use `ttlFields`. */
-export function lifetimeFields(options: WriteOptions): Pick<EnvelopeTexts, 'ttl' | 'expiresAt'> {
-  const { expiresAt } = ttlFields(options);
-  return expiresAt === undefined ? { ttl: ttlOf(options) } : { expiresAt };
-}

@@ -191,8 +191,3 @@ export function warnOnce(subject: string, warning: string): void {
   warnedSubjects.add(subject);
   console.warn(`Meridian: ${warning}`);
 }
-
-/** @deprecated Use `withOwnTtl`. */
-export function withOwnLifetime<Options extends object>(given: Options, names: readonly string[]): Options {
-  return withOwnTtl(given, names);
-}

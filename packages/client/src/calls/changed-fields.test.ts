@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseExact } from '../json/exact-json.ts';
-import { changesBetween, overwritesSibling, patchBetween } from './changed-fields.ts';
+import { changesBetween, overwritesSibling } from './changed-fields.ts';
 
 it.each([
   [[1], [2]],
@@ -41,5 +41,4 @@ it.each([
 it('tells a removed field from one that becomes null, which a plain merge patch cannot', () => {
   const { merge, removeWith } = changesBetween({ gone: 1, empty: 1 }, { empty: null });
   expect([merge, removeWith]).toEqual([{ gone: removeWith, empty: null }, expect.any(String)]);
-  expect([patchBetween({ a: 1 }, { a: null }), patchBetween({ a: 1 }, {})]).toEqual([undefined, { a: null }]);
 });

@@ -93,9 +93,3 @@ function isSame(one: unknown, other: unknown): boolean {
     names.every((name) => Object.hasOwn(other, name) && isSame((one as Fields)[name], (other as Fields)[name]))
   );
 }
-
-/** @deprecated Use `changesBetween`. This returns `undefined` if a field becomes `null`. */
-export function patchBetween(before: Fields, after: Fields): Fields | undefined {
-  const { merge, removeWith } = changesBetween(before, after);
-  return removeWith === undefined ? (merge as Fields) : undefined;
-}

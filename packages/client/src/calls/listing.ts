@@ -4,7 +4,7 @@ import type { ReadOptions } from '../api/options.ts';
 import type { ListAllRange, ListRange } from '../api/types.ts';
 import { LIST, LIST_RANGE } from '../arguments/accepted-options.ts';
 import { validateOptions } from '../arguments/given-options.ts';
-import { BOUND, invalidArgumentError, isRecord, validateArgument } from '../arguments/validators.ts';
+import { invalidArgumentError, isRecord } from '../arguments/validators.ts';
 
 /** The maximum number of keys that a node returns per page. */
 const PAGE_SIZE_MAX = 1_000;
@@ -67,12 +67,4 @@ export function listingOf(method: string, range: ListRange | undefined, options:
 /** The size of the next page, capped at the number of keys still wanted. `undefined` uses the node's default. */
 export function pageSizeOf({ pageSize, maxItems }: Listing): number | undefined {
   return Number.isFinite(maxItems) ? Math.min(pageSize ?? PAGE_SIZE_MAX, maxItems) : pageSize;
-}
-
-/**
- * Throws unless `bound` is a valid key prefix or range bound.
- * @deprecated Listings check their own bounds.
- */
-export function checkBound(name: string, bound: unknown): void {
-  validateArgument(name, bound, BOUND);
 }

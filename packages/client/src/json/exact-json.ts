@@ -2,8 +2,6 @@
 
 import { endOfString, parseJson } from './parse-json.ts';
 
-export { endOfString };
-
 /** A number that keeps its JSON source text. Where available (Node 22 and newer browsers), `JSON.rawJSON` is used instead. */
 export class ExactNumber {
   readonly rawJSON: string;

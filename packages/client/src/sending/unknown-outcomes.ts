@@ -2,10 +2,8 @@
 // outcome is called a *doubt*. A `Sender` is any layer of the client that sends a request and returns its response.
 
 import { MeridianUnreachableError } from '../api/errors.ts';
-import { classifyRequest } from '../http/endings.ts';
-import type { HttpRequest, Sender } from '../http/messages.ts';
+import type { Sender } from '../http/messages.ts';
 import { outcomeOfResponse, repeatedEffectOf } from '../http/outcomes.ts';
-import { Attempts } from './attempts.ts';
 
 /**
  * Wraps a sender to mark failed writes whose outcome is unknown, attaching the idempotency key with which the caller can
@@ -27,22 +25,6 @@ export function withUnknownOutcomeErrors(sender: Sender): Sender {
       } catch (error) {
         throw isResponseLost(error) ? Object.assign(error, doubt) : error;
       }
-    },
-  };
-}
-
-/**
- * Wraps a sender to retry a write that has an idempotency key (a `keyed` request) once if its response is lost.
- * @deprecated `Attempts` does this.
- */
-export function withSecondTry(sender: Sender, defaultTimeoutMs: number): Sender {
-  const node = { endpoint: sender.endpoint, attempt: (request: HttpRequest) => sender.send(request) };
-  return {
-    endpoint: sender.endpoint,
-    send: async (request) => {
-      if (classifyRequest(request) !== 'keyed') return sender.send(request);
-      const { timeoutMs = defaultTimeoutMs } = request;
-      return (await new Attempts([node], request, { timeoutMs, patienceMs: timeoutMs }).run()).answer;
     },
   };
 }

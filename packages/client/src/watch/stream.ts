@@ -192,8 +192,3 @@ function parseErrorEvent({ data }: SentEvent): MeridianRequestError {
   const { status } = JSON.parse(data) as { readonly status: number };
   return problemOf({ status, bytes: new TextEncoder().encode(data) });
 }
-
-export {
-  /** @deprecated Import it from `watch/troubles`. */
-  isPassing,
-};

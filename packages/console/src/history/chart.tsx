@@ -1,6 +1,6 @@
 // An SVG line chart of a node's metrics over time.
 
-import type { NodeHistory } from '@meridian/client/types';
+import type { NodeHistory } from '@meridian/client/api/types';
 import type { VNode } from 'preact';
 import { buildSvgPath, roundUpAxisMax } from './scales.ts';
 

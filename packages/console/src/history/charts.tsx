@@ -1,7 +1,7 @@
 // A node's activity charts: request rate, latency, errors and replication lag.
 
+import type { NodeHistory } from '@meridian/client/api/types';
 import { countText, durationText } from '@meridian/client/reports/figures';
-import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Chart, type Line, type Period } from './chart.tsx';

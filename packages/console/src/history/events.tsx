@@ -1,7 +1,7 @@
 // The table of a node's recent events.
 
+import type { NodeHistory } from '@meridian/client/api/types';
 import { durationText } from '@meridian/client/reports/figures';
-import type { NodeHistory } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 

@@ -1,4 +1,4 @@
-import type { ListPage } from '@meridian/client/types';
+import type { ListPage } from '@meridian/client/api/types';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fetchMatchingKeys, fetchTreePage, type ResumePosition, type TreeItem, type TreePage } from './branches.ts';

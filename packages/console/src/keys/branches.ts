@@ -1,6 +1,6 @@
 // Builds the levels of the key tree from key listings, grouping keys into folders at `:` and `/`.
 
-import type { ListedKey, ListPage } from '@meridian/client/types';
+import type { ListedKey, ListPage } from '@meridian/client/api/types';
 
 /** An item of the key tree: a key, or a folder of all keys that start with `path`, which then ends in a separator. */
 export interface TreeItem {

@@ -1,5 +1,5 @@
+import type { ValueSeen } from '@meridian/client/api/types';
 import { parseExact } from '@meridian/client/exact-json';
-import type { ValueSeen } from '@meridian/client/types';
 import { describe, expect, it } from 'vitest';
 import { latestExpiryOf, suggestCombination } from './combine.ts';
 

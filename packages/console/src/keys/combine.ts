@@ -1,8 +1,8 @@
 // Suggests one value to replace a key's siblings (concurrent values), for the user to review and save. The *winner*
 // is the sibling that a read returns as the key's value.
 
-import { jsonText } from '@meridian/client/json-text';
-import type { ValueSeen } from '@meridian/client/types';
+import type { ValueSeen } from '@meridian/client/api/types';
+import { jsonText } from '@meridian/client/arguments/json-text';
 import { indentJson } from './json-layout.ts';
 import { SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
 

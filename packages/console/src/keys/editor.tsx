@@ -1,5 +1,5 @@
+import type { ReadEntry } from '@meridian/client/api/types';
 import { parseExact } from '@meridian/client/exact-json';
-import type { ReadEntry } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { Download, Value, ValueMetadata } from './value.tsx';
 import { findDraftProblem, SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';

@@ -1,7 +1,7 @@
 // Watches a key prefix for the console, backing off when the watch is rejected or changes arrive too fast.
 
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 
 /** A debounce delay, so that typing a prefix does not open a stream per letter. */
 const START_AFTER_MS = 250;

@@ -1,9 +1,9 @@
 // The detail view of one key: shows, edits and deletes its value.
 
+import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { momentText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
-import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';

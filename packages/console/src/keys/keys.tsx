@@ -1,6 +1,6 @@
 // The Keys view: region and namespace selection, key search, the key tree and the detail pane.
 
-import type { NamespaceInfo } from '@meridian/client/types';
+import type { NamespaceInfo } from '@meridian/client/api/types';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';

@@ -1,5 +1,6 @@
 // The key inspection panel, which compares a key's replicas.
 
+import type { KeyInspection } from '@meridian/client/api/types';
 import { bytesText, plural } from '@meridian/client/reports/figures';
 import {
   absenceText,
@@ -10,7 +11,6 @@ import {
   ttlText,
   verdictOf,
 } from '@meridian/client/reports/inspection';
-import type { KeyInspection } from '@meridian/client/types';
 import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';

@@ -1,8 +1,8 @@
 // Lets the user resolve a conflict between a key's siblings (concurrent values), by keeping one or combining them.
 // The first sibling is the *winner*, which a read returns as the key's value.
 
+import type { Entry, SiblingSeen } from '@meridian/client/api/types';
 import { fieldsText, momentText } from '@meridian/client/reports/figures';
-import type { Entry, SiblingSeen } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { type Combination, suggestCombination } from './combine.ts';

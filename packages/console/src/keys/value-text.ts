@@ -1,8 +1,8 @@
 // Converts values to the text that the console shows, and validates edited text.
 
-import { jsonText } from '@meridian/client/json-text';
-import type { ValueSeen } from '@meridian/client/types';
-import { collectionKindOf, textOf } from '@meridian/client/values';
+import type { ValueSeen } from '@meridian/client/api/types';
+import { jsonText } from '@meridian/client/arguments/json-text';
+import { collectionKindOf, textOf } from '@meridian/client/arguments/values';
 import { indentJson } from './json-layout.ts';
 
 /** How a value is shown, and whether it can be edited as text. */

@@ -1,8 +1,8 @@
 // Components that show a value read-only: its text, its metadata and a download button.
 
+import type { ValueSeen } from '@meridian/client/api/types';
+import { collectionKindOf } from '@meridian/client/arguments/values';
 import { bytesText, momentText } from '@meridian/client/reports/figures';
-import type { ValueSeen } from '@meridian/client/types';
-import { collectionKindOf } from '@meridian/client/values';
 import type { VNode } from 'preact';
 import { SHOWN_LENGTH_MAX, type ShownValue, toDownloadBlob } from './value-text.ts';
 

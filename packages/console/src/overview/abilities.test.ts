@@ -1,4 +1,4 @@
-import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
+import type { NamespaceInfo, RegionStatus } from '@meridian/client/api/types';
 import { describe, expect, it } from 'vitest';
 import { assessAvailability } from './abilities.ts';
 

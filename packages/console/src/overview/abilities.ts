@@ -1,8 +1,8 @@
 // Determines which kinds of request still work while some stores are unavailable, as sentences for the console's
 // overview, such as "Quorum and strong requests fail."
 
+import type { NamespaceInfo, RegionStatus } from '@meridian/client/api/types';
 import { isWithoutStore } from '@meridian/client/reports/attention';
-import type { NamespaceInfo, RegionStatus } from '@meridian/client/types';
 import { listText } from './summary.ts';
 
 /** Whether a kind of request works for all keys, for some keys, or for none. */

@@ -1,4 +1,4 @@
-import type { RegionStatus } from '@meridian/client/types';
+import type { RegionStatus } from '@meridian/client/api/types';
 import { expect, it } from 'vitest';
 import { deriveRegionLinks, isRelayed, isRelaying, type Link } from './links.ts';
 

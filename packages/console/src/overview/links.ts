@@ -3,7 +3,7 @@
 // In a node's status, `reachable` says whether the queried node reaches it, and `unreachable` lists the stores that the
 // node itself cannot reach.
 
-import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
+import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/api/types';
 
 /** The link between two regions. */
 export interface Link {

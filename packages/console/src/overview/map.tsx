@@ -1,7 +1,7 @@
 // The world map of the regions and the links between them.
 
+import type { RegionStatus } from '@meridian/client/api/types';
 import { durationText } from '@meridian/client/reports/figures';
-import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { COASTLINES_PATH } from './coastlines.ts';

@@ -1,7 +1,7 @@
 // The overview's table of namespaces, with their mode, placement, size and quota.
 
+import type { Health, NamespaceInfo } from '@meridian/client/api/types';
 import { bytesText, countText } from '@meridian/client/reports/figures';
-import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { isStoredOnlyElsewhere, placementText } from './placement.ts';
 

@@ -1,8 +1,8 @@
 // The overview's table of nodes, with their state, load and replication lag.
 
+import type { NodeStatus, RegionStatus } from '@meridian/client/api/types';
 import { isWell, knownLagMs } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, hitRateText } from '@meridian/client/reports/figures';
-import type { NodeStatus, RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { nodeReachability } from './links.ts';

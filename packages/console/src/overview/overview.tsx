@@ -1,7 +1,7 @@
 // The Overview view: polls the cluster's status, and shows the summary, map, charts, nodes, rings and namespaces.
 
+import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '@meridian/client/api/types';
 import { accessLines, attentionLines } from '@meridian/client/reports/attention';
-import type { Health, NamespaceInfo, RegionStatus, WanChange, WanStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useCallback, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';

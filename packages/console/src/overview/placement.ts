@@ -1,6 +1,6 @@
 // Describes where a namespace is stored, for the overview's table of namespaces.
 
-import type { NamespaceInfo } from '@meridian/client/types';
+import type { NamespaceInfo } from '@meridian/client/api/types';
 import { listText } from './summary.ts';
 
 /** Lists the regions of a namespace, with the replica count where it is more than one. */

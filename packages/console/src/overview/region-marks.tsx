@@ -1,8 +1,8 @@
 // Draws the regions on the map, each as a marker with its name and a status caption.
 
+import type { RegionStatus } from '@meridian/client/api/types';
 import { isWell } from '@meridian/client/reports/attention';
 import { durationText } from '@meridian/client/reports/figures';
-import type { RegionStatus } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import type { LabelToPlace } from './labels.ts';
 import { placeLabels } from './labels.ts';

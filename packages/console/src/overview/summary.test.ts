@@ -1,4 +1,4 @@
-import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/types';
+import type { NodeStatus, RegionStatus, WanStatus } from '@meridian/client/api/types';
 import { describe, expect, it } from 'vitest';
 import { deriveRegionLinks, nodeReachability } from './links.ts';
 import { listText, summarizeCluster } from './summary.ts';

@@ -1,7 +1,7 @@
 // Builds the overview's headline, which summarizes the cluster's health.
 
+import type { Health, RegionStatus } from '@meridian/client/api/types';
 import { durationText } from '@meridian/client/reports/figures';
-import type { Health, RegionStatus } from '@meridian/client/types';
 import { isRegionUnresponsive, isRelayed, type Link } from './links.ts';
 
 export interface Summary {

@@ -2,7 +2,7 @@
 // takes down only their direct link, so a third region may relay. A `split` is a network partition: nothing passes.
 // `everywhere` applies a change at all nodes.
 
-import type { WanChange, WanStatus } from '@meridian/client/types';
+import type { WanChange, WanStatus } from '@meridian/client/api/types';
 
 type Faults = Pick<WanStatus, 'regions' | 'split' | 'cut'>;
 type Pair = readonly [string, string];

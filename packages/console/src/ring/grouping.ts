@@ -1,6 +1,6 @@
 // Orders the partitions and labels the stores in the console's drawing of a hash ring.
 
-import type { RegionRings } from '@meridian/client/types';
+import type { RegionRings } from '@meridian/client/api/types';
 
 type Store = Pick<RegionRings['regions'][number]['stores'][number], 'owned' | 'arriving' | 'leaving'>;
 

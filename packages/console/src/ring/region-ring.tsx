@@ -3,8 +3,8 @@
 // or removes (`leaving`). By default, each store's `owned` partitions are grouped into one arc. Once the user chooses a
 // store, the ring shows all of its `held` partitions at their real positions.
 
+import type { RegionRings } from '@meridian/client/api/types';
 import { countText, plural } from '@meridian/client/reports/figures';
-import type { RegionRings } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { buildArcsPath, pointAt } from './arcs.ts';

@@ -1,5 +1,5 @@
+import type { Health, NamespaceInfo } from '@meridian/client/api/types';
 import { countText, plural } from '@meridian/client/reports/figures';
-import type { Health, NamespaceInfo } from '@meridian/client/types';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';

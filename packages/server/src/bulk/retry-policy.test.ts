@@ -1,4 +1,4 @@
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import { expect, it } from 'vitest';
 import { RetryPolicy, withRetries } from './retry-policy.ts';
 

@@ -1,4 +1,4 @@
-import { adviceFor, MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { adviceFor, MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import { backoffMs } from '@meridian/core/base/backoff';
 
 /** A request is abandoned after this many attempts without progress. */

@@ -1,4 +1,4 @@
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { expect, it, vi } from 'vitest';
 import { sendSplittingIfTooLarge } from './split-if-too-large.ts';
 

@@ -1,4 +1,4 @@
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 
 /**
  * Sends the items in one request. If the request is rejected as too large, for example by a proxy,

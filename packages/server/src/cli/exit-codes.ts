@@ -1,7 +1,7 @@
 // The CLI's exit codes, and how errors map to them.
 
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
-import type { Receipt } from '@meridian/client/types';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
+import type { Receipt } from '@meridian/client/api/types';
 import { SettingError } from '../config/setting-error.ts';
 
 export const EXIT = { done: 0, failed: 1, usage: 2, notFound: 3, conflict: 4, unreachable: 5 } as const;

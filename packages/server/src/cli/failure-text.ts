@@ -1,6 +1,6 @@
 // Formats the error message of a failed command.
 
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import { maskTokens } from '@meridian/core/base/bearer-token';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';

@@ -1,4 +1,4 @@
-import type { Grant } from '@meridian/client/types';
+import type { Grant } from '@meridian/client/api/types';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { InvalidArgumentError } from 'commander';
 

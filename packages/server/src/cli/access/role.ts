@@ -1,6 +1,6 @@
 // Implements `meridian role set`, `list` and `delete`.
 
-import type { Grant } from '@meridian/client/types';
+import type { Grant } from '@meridian/client/api/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printOutcome, printTableOrJson } from '../output/results.ts';

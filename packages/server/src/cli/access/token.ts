@@ -2,8 +2,8 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { NewToken } from '@meridian/client/api/types';
 import { momentText } from '@meridian/client/reports/figures';
-import type { NewToken } from '@meridian/client/types';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,5 +1,5 @@
-import { MeridianUnreachableError } from '@meridian/client/errors';
-import { DEFAULT_NAMESPACE } from '@meridian/client/paths';
+import { MeridianUnreachableError } from '@meridian/client/api/errors';
+import { DEFAULT_NAMESPACE } from '@meridian/client/arguments/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
 import type { RestoreCluster } from '../../restore/contract/dependencies.ts';
 import { planOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { plainKeyOf } from '@meridian/core/base/ids';
 import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';

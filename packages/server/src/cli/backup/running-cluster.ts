@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { BatchOperation, BatchResult, Entry } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
-import type { BatchOperation, BatchResult, Entry } from '@meridian/client/types';
 import { isTemporary, withRetries } from '../../bulk/retry-policy.ts';
 import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import type { RunningCluster, RunningStore } from '../../restore/compare/running-cluster.ts';

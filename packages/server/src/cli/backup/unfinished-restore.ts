@@ -1,4 +1,4 @@
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { isTemporary } from '../../bulk/retry-policy.ts';
 import { NamespaceUnreadable, RestoreInterrupted } from '../../restore/contract/restore-errors.ts';
 import type { PlannedNamespace } from '../../restore/plan/restore-plan.ts';

@@ -1,10 +1,10 @@
 // Implements `meridian bench`: creates a temporary namespace, loads records, runs a YCSB workload,
 // prints the report and removes the namespace.
 
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { NamespaceSettings } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { countText, plural } from '@meridian/client/reports/figures';
-import type { NamespaceSettings } from '@meridian/client/types';
 import { loadTlsOptions } from '../connection/certificates.ts';
 import {
   type ClientFlags,

@@ -2,9 +2,9 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { createSecureContext } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
-import { problemOf } from '@meridian/client/errors';
-import { failureOf } from '@meridian/client/fetch-failures';
-import type { ClientOptions } from '@meridian/client/options';
+import { problemOf } from '@meridian/client/api/errors';
+import type { ClientOptions } from '@meridian/client/api/options';
+import { failureOf } from '@meridian/client/transport/fetch-failures';
 
 export interface BenchFailure {
   /** An error code of the API, `UNREACHABLE` or `NO_ANSWER`. */

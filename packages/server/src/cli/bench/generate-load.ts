@@ -1,6 +1,6 @@
 // The benchmark's load generator: sends operations to one endpoint, at a fixed rate or as fast as possible.
 
-import { pause } from '@meridian/client/patience';
+import { pause } from '@meridian/client/runtime/timers';
 import { type SimulatedUser, UNREACHABLE } from './connections.ts';
 import type { BenchOutcome } from './operations.ts';
 import type { BenchTally } from './tally.ts';

@@ -1,9 +1,9 @@
 // Preloads the benchmark's records, and waits for them to replicate.
 
+import { problemOf } from '@meridian/client/api/errors';
+import type { BatchResult } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { problemOf } from '@meridian/client/errors';
-import { pause } from '@meridian/client/patience';
-import type { BatchResult } from '@meridian/client/types';
+import { pause } from '@meridian/client/runtime/timers';
 import { isTemporary, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';
 import { type RecordGenerator, recordKey } from './records.ts';

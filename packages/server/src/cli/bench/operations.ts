@@ -1,5 +1,5 @@
-import { keysPath } from '@meridian/client/paths';
-import type { Level } from '@meridian/client/types';
+import type { Level } from '@meridian/client/api/types';
+import { keysPath } from '@meridian/client/arguments/paths';
 import type { BenchFailure, BenchRequest, SimulatedUser } from './connections.ts';
 import { chooseRecentRecord, chooseZipfianRecord } from './distributions.ts';
 import { type RecordGenerator, recordKey } from './records.ts';

@@ -1,7 +1,7 @@
 // Builds the report of a benchmark run from its measurements.
 
+import type { Level, NamespaceInfo } from '@meridian/client/api/types';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
-import type { Level, NamespaceInfo } from '@meridian/client/types';
 import { type HistogramBin, LatencyHistogram } from './latencies.ts';
 import type { BenchProcessLoad } from './own-load.ts';
 import type { BenchTally, CountedError } from './tally.ts';

@@ -1,5 +1,5 @@
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { deriveNamespaceSettings, TemporaryNamespace } from './temporary-namespace.ts';
 

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { NamespaceInfo, NamespaceSettings } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
-import { pause } from '@meridian/client/patience';
-import type { NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
+import { pause } from '@meridian/client/runtime/timers';
 import { withRetries } from '../../bulk/retry-policy.ts';
 import { findNamespace } from '../connection/client.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

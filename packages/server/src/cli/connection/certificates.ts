@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { ClientOptions } from '@meridian/client/options';
+import type { ClientOptions } from '@meridian/client/api/options';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { readSettings } from '../../config/read-settings.ts';
 import { SettingError } from '../../config/setting-error.ts';

@@ -1,6 +1,6 @@
 import { createServer as createHttpServer } from 'node:http';
 import { createServer } from 'node:net';
-import { MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianUnreachableError } from '@meridian/client/api/errors';
 import { describe, expect, it } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { failureText } from '../failure-text.ts';

@@ -1,4 +1,4 @@
-import { MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianUnreachableError } from '@meridian/client/api/errors';
 import type { Command } from 'commander';
 import type { ClusterFile, ClusterNode } from '../../config/cluster-file.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,4 +1,4 @@
-import { partitionOf } from '@meridian/client/partition';
+import { partitionOf } from '@meridian/client/sending/partition';
 import { type NamespaceId, recordKey } from '@meridian/core/base/ids';
 import { partitionOf as partitionAtNode } from '@meridian/core/cluster/placement/partition';
 import { expect, it } from 'vitest';

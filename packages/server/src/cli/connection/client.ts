@@ -1,11 +1,11 @@
 // Creates the HTTP clients of CLI commands from flags and settings.
 
 import { resolve } from 'node:path';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { ReadOptions } from '@meridian/client/api/options';
+import type { NamespaceInfo, Receipt } from '@meridian/client/api/types';
+import { ON_LEVEL_WARNING } from '@meridian/client/arguments/level-warnings';
 import { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
-import { ON_LEVEL_WARNING } from '@meridian/client/level-warnings';
-import type { ReadOptions } from '@meridian/client/options';
-import type { NamespaceInfo, Receipt } from '@meridian/client/types';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
 import { parseStalenessMs, STALENESS_FORMAT_HINT } from '@meridian/core/base/staleness';
 import { readSettings, TOKEN_VARIABLE } from '../../config/read-settings.ts';

@@ -1,8 +1,8 @@
 // Adds nodes to a running demo, through an online layout change.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { LayoutInfo, WantedLayout } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { LayoutInfo, WantedLayout } from '@meridian/client/types';
 import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import type { ClusterFile, ClusterNode, ClusterRegion } from '../../config/cluster-file.ts';
 import { layoutFromClusterFile } from '../../config/cluster-layout.ts';

@@ -1,5 +1,5 @@
 import { parseExact } from '@meridian/client/exact-json';
-import { parseJson } from '@meridian/client/parse-json';
+import { parseJson } from '@meridian/client/json/parse-json';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 
 /** Parses an argument as a JSON object, preserving the precision of numbers. Returns `undefined` if the argument is anything else. */

@@ -1,4 +1,4 @@
-import type { AnswerHead } from '@meridian/client/types';
+import type { AnswerHead } from '@meridian/client/api/types';
 import { parseEtags, versionTagOf } from '@meridian/core/base/entity-tags';
 
 /**

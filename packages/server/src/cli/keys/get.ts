@@ -1,11 +1,11 @@
 // Implements `meridian get`. Besides the value, it reports siblings, "overruled" writes (deletes or field removals that
 // lost to a concurrent write), and on request the receipt (the node's report of how it served the read).
 
+import type { ReadEntry, Receipt } from '@meridian/client/api/types';
+import { collectionKindOf, textOf } from '@meridian/client/arguments/values';
 import { parseExact } from '@meridian/client/exact-json';
 import { fieldsText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
-import type { ReadEntry, Receipt } from '@meridian/client/types';
-import { collectionKindOf, textOf } from '@meridian/client/values';
 import { type ClientFlags, parseReadOptions, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

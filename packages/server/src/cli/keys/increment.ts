@@ -1,7 +1,7 @@
 // Implements `meridian increment`.
 
+import { jsonText } from '@meridian/client/arguments/json-text';
 import { parseExact } from '@meridian/client/exact-json';
-import { jsonText } from '@meridian/client/json-text';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -15,7 +15,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianUnreachableError } from '@meridian/client/api/errors';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { optionsOf } from '../../node/cluster.testing.ts';
 import { type CommandOptions, failingOutput, runCommand } from '../command-line.testing.ts';

@@ -1,8 +1,8 @@
 // Implements `meridian list`.
 
+import type { ListedKey, Receipt } from '@meridian/client/api/types';
+import { textOf } from '@meridian/client/arguments/values';
 import { parseExact } from '@meridian/client/exact-json';
-import type { ListedKey, Receipt } from '@meridian/client/types';
-import { textOf } from '@meridian/client/values';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, parseReadOptions, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

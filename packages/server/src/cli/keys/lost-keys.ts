@@ -1,4 +1,4 @@
-import type { Receipt } from '@meridian/client/types';
+import type { Receipt } from '@meridian/client/api/types';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 
 /**

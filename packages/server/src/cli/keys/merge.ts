@@ -1,6 +1,6 @@
 // Implements `meridian merge`: updates fields of a JSON value.
 
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

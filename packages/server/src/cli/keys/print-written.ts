@@ -1,4 +1,4 @@
-import type { Written } from '@meridian/client/types';
+import type { Written } from '@meridian/client/api/types';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine } from '../output/print.ts';

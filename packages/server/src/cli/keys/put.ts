@@ -3,9 +3,9 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { Written } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
-import type { Written } from '@meridian/client/types';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { LARGEST_VALUE_BYTES } from '../../config/settings.ts';

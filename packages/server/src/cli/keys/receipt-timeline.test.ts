@@ -1,5 +1,5 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
-import type { Hop, Receipt } from '@meridian/client/types';
+import type { Hop, Receipt } from '@meridian/client/api/types';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { widthOf } from '../output/table.ts';

@@ -1,8 +1,8 @@
 // Draws the timeline that `--explain` prints from a receipt: a node's report of how it served a request. In a receipt,
 // a hop is one response from another node, and a round is a set of requests to other nodes that were sent in parallel.
 
+import type { Hop, Receipt } from '@meridian/client/api/types';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import type { Hop, Receipt } from '@meridian/client/types';
 import { printable } from '../output/printable.ts';
 import type { Style } from '../output/style.ts';
 import { pad, widthOf } from '../output/table.ts';

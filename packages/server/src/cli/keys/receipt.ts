@@ -1,5 +1,5 @@
+import type { Receipt } from '@meridian/client/api/types';
 import { durationText, plural } from '@meridian/client/reports/figures';
-import type { Receipt } from '@meridian/client/types';
 import type { ClientFlags } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';

@@ -1,12 +1,12 @@
 // Implements `meridian transaction`.
 
 import { randomUUID } from 'node:crypto';
-import type { FailedOperation } from '@meridian/client/errors';
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import type { FailedOperation } from '@meridian/client/api/errors';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
+import type { TransactionResult } from '@meridian/client/api/transaction-types';
+import { jsonText } from '@meridian/client/arguments/json-text';
 import { parseExact } from '@meridian/client/exact-json';
-import { jsonText } from '@meridian/client/json-text';
 import { bytesText } from '@meridian/client/reports/figures';
-import type { TransactionResult } from '@meridian/client/transaction/types';
 import { escapeControls } from '@meridian/core/base/control-characters';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

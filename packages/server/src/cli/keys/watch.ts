@@ -1,7 +1,7 @@
 // Implements `meridian watch`.
 
+import type { KeyEvent, WatchEvent } from '@meridian/client/api/watch-types';
 import { parseExact } from '@meridian/client/exact-json';
-import type { KeyEvent, WatchEvent } from '@meridian/client/watch/types';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

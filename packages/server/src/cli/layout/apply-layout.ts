@@ -4,8 +4,8 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import type { LayoutChange, LayoutInfo, LayoutPlan, WantedLayout } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { LayoutChange, LayoutInfo, LayoutPlan, WantedLayout } from '@meridian/client/types';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';

@@ -1,8 +1,8 @@
 // Implements `meridian layout drop-restored`.
 
+import type { DropPreview } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { plural } from '@meridian/client/reports/figures';
-import type { DropPreview } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';

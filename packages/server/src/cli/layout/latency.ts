@@ -2,9 +2,9 @@
 // three-region placement: with three, a replica and its nearest neighbour already form a majority.
 // A "cost" is the estimated network wait of a request, as seen from one region.
 
+import type { NamespaceInfo } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, namesText } from '@meridian/client/reports/figures';
-import type { NamespaceInfo } from '@meridian/client/types';
 import {
   estimatePlacementCost,
   fastestThreeRegionPlacement,

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
+import type { LayoutChange, LayoutPlan } from '@meridian/client/api/types';
 import { MeridianClient } from '@meridian/client/client';
-import type { LayoutChange, LayoutPlan } from '@meridian/client/types';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { layoutOf, optionsOf, type TestCluster } from '../../node/cluster.testing.ts';
 import {

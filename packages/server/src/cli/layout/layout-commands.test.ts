@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LayoutPlan } from '@meridian/client/types';
+import type { LayoutPlan } from '@meridian/client/api/types';
 import type { NodeName, StoreName } from '@meridian/core/base/ids';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { optionsOf } from '../../node/cluster.testing.ts';

@@ -1,8 +1,8 @@
 // Formats the plan that `meridian layout plan` and `apply` print: which data a layout change would move, how balanced
 // each region would be, and how long the change would take.
 
+import type { LayoutPlan } from '@meridian/client/api/types';
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
-import type { LayoutPlan } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 import type { FaultTolerance } from './fault-tolerance.ts';

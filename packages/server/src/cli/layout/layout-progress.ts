@@ -1,6 +1,6 @@
+import type { LayoutChange } from '@meridian/client/api/types';
 import { durationText } from '@meridian/client/reports/figures';
 import { changeText, copiedShare, phaseText, waitingText } from '@meridian/client/reports/layout-change';
-import type { LayoutChange } from '@meridian/client/types';
 import type { Dependencies, Output, SignalSource } from '../dependencies.ts';
 import { createSignalSafeBar } from '../output/progress-bar.ts';
 

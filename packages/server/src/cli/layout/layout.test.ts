@@ -1,6 +1,6 @@
 import { PassThrough, Readable } from 'node:stream';
+import type { LayoutInfo } from '@meridian/client/api/types';
 import { MeridianClient } from '@meridian/client/client';
-import type { LayoutInfo } from '@meridian/client/types';
 import { afterEach, expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,8 +1,8 @@
 // Implements the `meridian layout` commands, except `apply`.
 
+import type { LayoutInfo } from '@meridian/client/api/types';
 import { momentText } from '@meridian/client/reports/figures';
 import { healthChangeText } from '@meridian/client/reports/layout-change';
-import type { LayoutInfo } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -1,7 +1,7 @@
 // Collects the round-trip times between regions from the nodes' health reports, to estimate a placement's latency.
 
+import type { Health } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { Health } from '@meridian/client/types';
 import type { RoundTrips } from '@meridian/core/cluster/placement/placement-cost';
 import { linkName } from '../../config/measured-regions.ts';
 import { type ClientFlags, clientAt } from '../connection/client.ts';

@@ -1,7 +1,7 @@
 // Describes the voters for the metadata: who votes after a layout change and at what price, and which are missing.
 
+import type { LayoutInfo, LayoutPlan } from '@meridian/client/api/types';
 import { namesText, plural } from '@meridian/client/reports/figures';
-import type { LayoutInfo, LayoutPlan } from '@meridian/client/types';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 
 const NAMES_MAX = 7;

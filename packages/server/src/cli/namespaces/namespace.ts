@@ -1,10 +1,10 @@
 // Implements `meridian namespace create`, `list`, `show`, `drop` and `restore`.
 
 import { isDeepStrictEqual } from 'node:util';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
-import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridian/client/types';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

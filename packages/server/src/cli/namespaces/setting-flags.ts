@@ -1,7 +1,7 @@
 // Defines the flags of `meridian namespace create`, one per namespace setting, and converts them to API values.
 
+import type { NamespaceSettings } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { NamespaceSettings } from '@meridian/client/types';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
 import { InvalidArgumentError, Option } from 'commander';
 import { bytes } from '../../config/setting-kinds.ts';

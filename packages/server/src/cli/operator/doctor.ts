@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { plural } from '@meridian/client/reports/figures';
 import { type ClusterFile, findNode } from '../../config/cluster-file.ts';
 import { layoutFromClusterFile } from '../../config/cluster-layout.ts';

@@ -1,4 +1,4 @@
-import type { ErasureStatus } from '@meridian/client/types';
+import type { ErasureStatus } from '@meridian/client/api/types';
 
 /**
  * The SQL that removes erased data from PostgreSQL's files. Planner statistics hold samples of keys and values.

@@ -1,4 +1,4 @@
-import type { ErasureStatus } from '@meridian/client/types';
+import type { ErasureStatus } from '@meridian/client/api/types';
 import { describe, expect, it } from 'vitest';
 import { type Reply, ServedNode } from '../served-node.testing.ts';
 

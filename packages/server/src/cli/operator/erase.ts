@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ErasureStatus } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { plural } from '@meridian/client/reports/figures';
-import type { ErasureStatus } from '@meridian/client/types';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
 import { clientsOfNodes } from '../connection/node-clients.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,8 +1,8 @@
 // The checks of `meridian doctor`. Each check derives findings from the data collected from the nodes.
 
+import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/api/types';
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText, plural } from '@meridian/client/reports/figures';
-import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/types';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import type { FileDigests } from '../../config/file-digests.ts';
 import { assessCluster, assessFaultTolerance, missingZoneWarnings } from '../layout/fault-tolerance.ts';

@@ -1,4 +1,4 @@
-import type { LayoutInfo } from '@meridian/client/types';
+import type { LayoutInfo } from '@meridian/client/api/types';
 import { expect, it } from 'vitest';
 import { adviceOnIdleCores } from './idle-cores.ts';
 

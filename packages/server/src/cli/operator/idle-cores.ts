@@ -1,5 +1,5 @@
+import type { LayoutInfo, MachineFigures } from '@meridian/client/api/types';
 import { namesText, plural } from '@meridian/client/reports/figures';
-import type { LayoutInfo, MachineFigures } from '@meridian/client/types';
 import { quoteForShell } from '../output/printable.ts';
 import { splitAddress } from '../setup/hosts.ts';
 

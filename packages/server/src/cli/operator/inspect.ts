@@ -1,5 +1,6 @@
 // Implements `meridian inspect`: shows a key's state at each replica.
 
+import type { KeyInspection } from '@meridian/client/api/types';
 import { bytesText, plural } from '@meridian/client/reports/figures';
 import {
   absenceText,
@@ -10,7 +11,6 @@ import {
   ttlText,
   verdictOf,
 } from '@meridian/client/reports/inspection';
-import type { KeyInspection } from '@meridian/client/types';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { printLine, styles } from '../output/print.ts';

@@ -1,5 +1,5 @@
+import type { Health } from '@meridian/client/api/types';
 import { countText, durationText } from '@meridian/client/reports/figures';
-import type { Health } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 

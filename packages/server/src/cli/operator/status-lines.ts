@@ -1,5 +1,14 @@
 // Formats the output of `meridian status`: a table of regions and nodes, followed by warnings and summaries.
 
+import type {
+  BackupStatus,
+  Dispute,
+  Health,
+  NodeStatus,
+  RegionStatus,
+  RingAnswer,
+  Standing,
+} from '@meridian/client/api/types';
 import {
   accessLines,
   attentionLines,
@@ -10,15 +19,6 @@ import {
   problemsOf,
 } from '@meridian/client/reports/attention';
 import { bytesText, coordinatesText, countText, durationText } from '@meridian/client/reports/figures';
-import type {
-  BackupStatus,
-  Dispute,
-  Health,
-  NodeStatus,
-  RegionStatus,
-  RingAnswer,
-  Standing,
-} from '@meridian/client/types';
 import { findMeasuredRegion } from '../../config/measured-regions.ts';
 import { sampleKeysText } from '../output/sample-keys.ts';
 import type { Style } from '../output/style.ts';

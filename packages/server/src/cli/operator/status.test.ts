@@ -1,4 +1,4 @@
-import type { Health } from '@meridian/client/types';
+import type { Health } from '@meridian/client/api/types';
 import { describe, expect, it } from 'vitest';
 import { TWO_REGIONS } from '../../node/simulated-node.testing.ts';
 import { stub } from '../../node/store/context.testing.ts';

@@ -1,5 +1,5 @@
+import type { NodeStatus } from '@meridian/client/api/types';
 import { hitRateText, plural } from '@meridian/client/reports/figures';
-import type { NodeStatus } from '@meridian/client/types';
 
 /** If there are more stores than this and all have the same engine, they are counted instead of named. */
 const STORES_NAMED_MAX = 3;

@@ -1,4 +1,4 @@
-import type { WanStatus } from '@meridian/client/types';
+import type { WanStatus } from '@meridian/client/api/types';
 import { expect, it } from 'vitest';
 import { PLAIN } from '../fixtures.testing.ts';
 import { wanLines } from './wan-lines.ts';

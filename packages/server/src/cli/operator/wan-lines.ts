@@ -2,8 +2,8 @@
 // blocked in both directions (`split`) or in one (`oneWay`). A `cut` removes only the direct connection, so that a
 // third region can still relay the traffic.
 
+import type { WanStatus } from '@meridian/client/api/types';
 import { durationText } from '@meridian/client/reports/figures';
-import type { WanStatus } from '@meridian/client/types';
 import type { Style } from '../output/style.ts';
 import { type Column, table } from '../output/table.ts';
 

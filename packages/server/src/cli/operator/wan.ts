@@ -3,8 +3,8 @@
 // removes only their direct link, so that a third region can relay.
 
 import { resolve } from 'node:path';
-import { MeridianRequestError } from '@meridian/client/errors';
-import type { WanChange, WanStatus } from '@meridian/client/types';
+import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { WanChange, WanStatus } from '@meridian/client/api/types';
 import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { readClusterFile } from '../../config/cluster-file.ts';

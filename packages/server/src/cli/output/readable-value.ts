@@ -1,6 +1,6 @@
+import type { ValueSeen } from '@meridian/client/api/types';
+import { textOf } from '@meridian/client/arguments/values';
 import { bytesText } from '@meridian/client/reports/figures';
-import type { ValueSeen } from '@meridian/client/types';
-import { textOf } from '@meridian/client/values';
 import { valueForm } from '@meridian/core/base/media-types';
 import { printable } from './printable.ts';
 

@@ -1,4 +1,4 @@
-import type { Dispute } from '@meridian/client/types';
+import type { Dispute } from '@meridian/client/api/types';
 import { formatKey } from './printable.ts';
 
 /** For example, `a, b (in default), c (in locks)`. */

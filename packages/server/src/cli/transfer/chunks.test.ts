@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
+import type { BatchResult } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { BatchResult } from '@meridian/client/types';
 import { expect, it } from 'vitest';
 import { CHUNK_BYTES_MAX, groupIntoChunks } from './chunks.ts';
 import { Failures } from './failures.ts';

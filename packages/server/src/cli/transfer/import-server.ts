@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { NamespaceInfo } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { isWell } from '@meridian/client/reports/attention';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
-import type { NamespaceInfo } from '@meridian/client/types';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, clientAt, settingsFor, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';

@@ -1,8 +1,8 @@
 // Implements `meridian import` for files and stdin. Imports from a server are in `import-server.ts`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import type { MeridianRequestError } from '@meridian/client/errors';
 import { countText, durationText, plural } from '@meridian/client/reports/figures';
 import { type SendFailure, sendChunks } from '../../bulk/send-chunks.ts';
 import { SettingError } from '../../config/setting-error.ts';

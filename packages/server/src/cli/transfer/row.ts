@@ -2,9 +2,9 @@
 // `{"key":"a","value":1}` becomes `{"op":"put","key":"a","value":1}`. The operation is built from the row's text where
 // possible, because parsing and serializing a value could alter it, such as by rounding a large number.
 
+import { textOf } from '@meridian/client/arguments/values';
 import { parseExact } from '@meridian/client/exact-json';
-import { parseJson } from '@meridian/client/parse-json';
-import { textOf } from '@meridian/client/values';
+import { parseJson } from '@meridian/client/json/parse-json';
 import { printable } from '../output/printable.ts';
 import { CLOUDFLARE_FIELDS, cloudflareFields } from './cloudflare-row.ts';
 import { type ColumnFlags, resolveColumns } from './columns.ts';

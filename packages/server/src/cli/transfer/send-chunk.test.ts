@@ -1,5 +1,5 @@
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { PositionedRow } from './chunks.ts';

@@ -1,7 +1,7 @@
 // Writes one chunk of `meridian import`. A chunk is the group of input rows that is sent as one batch request.
 
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
-import { MeridianRequestError } from '@meridian/client/errors';
 import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PositionedRow } from './chunks.ts';

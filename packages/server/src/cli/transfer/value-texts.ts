@@ -1,6 +1,6 @@
 // A response parser for `meridian get` and `meridian export`, which must print each value exactly as it was stored.
 
-import { endOfString } from '@meridian/client/exact-json';
+import { endOfString } from '@meridian/client/json/parse-json';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;

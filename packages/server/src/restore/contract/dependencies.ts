@@ -4,7 +4,7 @@ import type {
   RestoreCounts,
   RestoredAccess,
   RestoredRecord,
-} from '@meridian/client/types';
+} from '@meridian/client/api/types';
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
 import type { Pause } from '../../bulk/retry-policy.ts';
 import type { LiveKey } from './live-key.ts';

@@ -1,6 +1,6 @@
 // A key and its values as read from a running cluster, for comparison with a backup.
 
-import type { BatchResult } from '@meridian/client/types';
+import type { BatchResult } from '@meridian/client/api/types';
 
 /** A value as it appears in a JSON response. */
 export interface ReturnedValue extends Pick<BatchResult, 'value' | 'contentType' | 'encoding'> {

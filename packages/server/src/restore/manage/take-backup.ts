@@ -1,4 +1,4 @@
-import type { BackupStatus } from '@meridian/client/types';
+import type { BackupStatus } from '@meridian/client/api/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
 import type { Observer, Time } from '../contract/dependencies.ts';
 

@@ -1,7 +1,7 @@
 // Computes the settings and placement that a restored namespace gets.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { NamespaceSettings } from '@meridian/client/types';
+import type { NamespaceSettings } from '@meridian/client/api/types';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placement/namespace-settings';

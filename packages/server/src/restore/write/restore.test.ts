@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
-import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/errors';
+import { MeridianRequestError, MeridianUnreachableError } from '@meridian/client/api/errors';
 import type { StoreId } from '@meridian/core/base/ids';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { describe, expect, it } from 'vitest';

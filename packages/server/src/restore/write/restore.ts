@@ -1,4 +1,4 @@
-import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import type { RestoreCounts, RestoredRecord } from '@meridian/client/api/types';
 import { withRetries } from '../../bulk/retry-policy.ts';
 import type { DataLossCaveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
 import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { MeridianRequestError } from '@meridian/client/errors';
+import { MeridianRequestError } from '@meridian/client/api/errors';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { applied, value } from '@meridian/core/consensus/paxos/register.testing';
 import { dot, sibling, vector } from '@meridian/core/record/entries/record.testing';

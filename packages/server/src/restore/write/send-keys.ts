@@ -1,4 +1,4 @@
-import type { RestoreCounts, RestoredRecord } from '@meridian/client/types';
+import type { RestoreCounts, RestoredRecord } from '@meridian/client/api/types';
 import { encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { sendChunks } from '../../bulk/send-chunks.ts';
 import { sendSplittingIfTooLarge } from '../../bulk/split-if-too-large.ts';

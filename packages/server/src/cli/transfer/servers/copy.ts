@@ -2,8 +2,8 @@
 // pages, each of which ends at a cursor. A page arrives in parts of bounded size, and each part is sent to Meridian in
 // chunks, one batch request per chunk.
 
+import type { BatchResult } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
-import type { BatchResult } from '@meridian/client/types';
 import { withRetries } from '../../../bulk/retry-policy.ts';
 import { sendChunks } from '../../../bulk/send-chunks.ts';
 import { sendSplittingIfTooLarge } from '../../../bulk/split-if-too-large.ts';

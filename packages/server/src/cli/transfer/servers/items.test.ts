@@ -1,4 +1,4 @@
-import type { BatchResult } from '@meridian/client/types';
+import type { BatchResult } from '@meridian/client/api/types';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { beforeEach, expect, it } from 'vitest';
 import { stopTime } from '../../fixtures.testing.ts';

@@ -1,8 +1,8 @@
 // Converts keys read from a Redis or etcd server ("items") into import rows, and compares them with Meridian's values.
 
 import { isUtf8 } from 'node:buffer';
-import { parseJson } from '@meridian/client/parse-json';
-import type { BatchResult } from '@meridian/client/types';
+import type { BatchResult } from '@meridian/client/api/types';
+import { parseJson } from '@meridian/client/json/parse-json';
 import { BYTES_MEDIA, COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { binaryToJsonString } from '@meridian/core/record/values/collection-text';
 import type { ImportRow } from '../row.ts';

@@ -1,1 +1,0 @@
-export { type AttemptSettings as Pace, Attempts, type Served } from '../sending/attempts.ts';

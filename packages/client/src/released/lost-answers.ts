@@ -1,1 +1,0 @@
-export { withSecondTry, withUnknownOutcomeErrors as withDoubtsNamed } from '../sending/unknown-outcomes.ts';

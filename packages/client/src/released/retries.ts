@@ -1,9 +1,0 @@
-export {
-  isRetryable,
-  mayBeApplied,
-  type Outcome,
-  outcomeOfCode,
-  outcomeOfError,
-  outcomeOfResponse as outcomeOfAnswer,
-  repeatedEffectOf,
-} from '../http/outcomes.ts';

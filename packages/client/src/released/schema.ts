@@ -1,1 +1,0 @@
-export { checkReadBack, validateEntry as checkedEntry, validateSchema as checked } from '../arguments/schema.ts';

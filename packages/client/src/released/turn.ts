@@ -1,1 +1,0 @@
-export { RESERVATION as TURN, type WithReservation as WithTurn } from '../requests/reservations.ts';
