@@ -5,6 +5,7 @@ import { deriveKey } from '@meridian/server/adapters/system/derive-key';
 import { FrameReader } from '@meridian/server/adapters/tcp/frame-reader';
 import { dialerHandshake } from '@meridian/server/adapters/tcp/handshake/handshake';
 import { NONCE_CHARS } from '@meridian/server/adapters/tcp/handshake/handshake-frames';
+import { firstConnection } from '@meridian/server/adapters/tcp/handshake/intents.testing';
 import { systemRandom } from './system-random.ts';
 
 export interface Claims {
@@ -45,7 +46,7 @@ export class Impostor {
       tls: 'off' as const,
       isKnownPeer: () => true,
     };
-    const steps = dialerHandshake(self, to as NodeName);
+    const steps = dialerHandshake(self, to as NodeName, firstConnection());
     const proved = new Promise<boolean>((resolve) => {
       let isOver = false;
       const reader = new FrameReader(64 * 1024, (bytes, from, end) => {

@@ -18,8 +18,6 @@ export interface Member {
   clockRate?: number;
   /** The newest version of the protocol that its program speaks, from its next start on. */
   protocol: number;
-  /** The release that it announces, from its next start on. */
-  release?: string;
   /** The cluster file of a node that has joined later. The others keep theirs. */
   file?: Layout | undefined;
   /** The running process, if there is one. */

@@ -1,22 +1,17 @@
-import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import { Requests } from '../cluster/requests.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
 /** `home` comes most often, so that it follows and precedes each of the others. */
 const SETTINGS = ['home', 'home', 'home', 'all', 'all', 'none'] as const;
-/** The protocol of release 0.8.0. It is not imported, so that a wrong number in the product is noticed. */
-const HOME_READS_SINCE = 16;
 
 /**
  * Changes `localReads` of the strong namespaces while clients use them. Nodes learn of it at different times, and leases outlast it.
- * During an upgrade from a release without `home`, it must be rejected until the upgrade is finished.
  */
 export function localReadChanges({ cluster, trace, tell, workloads }: Run, random: SeededRandom): Fault {
   const strong = workloads.flatMap(({ namespaces }) => namespaces).filter(({ mode }) => mode === 'strong');
   const requests = new Requests(cluster, trace);
   let isOver = false;
-  let needsUpgrade = false;
 
   async function change(name: string, localReads: (typeof SETTINGS)[number]): Promise<boolean> {
     const member = random.pick(cluster.inUse);
@@ -26,17 +21,11 @@ export function localReadChanges({ cluster, trace, tell, workloads }: Run, rando
     tell(
       `localReads of ${name} to ${localReads} at ${member.name}: ${'code' in outcome ? outcome.code : outcome.kind}`,
     );
-    if (outcome.kind !== 'answered') return false;
-    if (localReads === 'home' && member.protocol < HOME_READS_SINCE)
-      throw new InvariantBroken(3, `${member.name} runs an earlier release, and has set localReads to home`);
-    if (localReads === 'home' && needsUpgrade && member.process?.node.service.upgrade.status().isFinished === false)
-      throw new InvariantBroken(3, `${member.name} has set localReads to home before the upgrade was finished`);
-    return true;
+    return outcome.kind === 'answered';
   }
 
   return {
     async run() {
-      needsUpgrade = cluster.members.some(({ protocol }) => protocol < HOME_READS_SINCE);
       for (let restMs = 0; strong.length > 0; ) {
         await cluster.time.sleep(random.between(100, 500 + restMs));
         if (isOver) return;

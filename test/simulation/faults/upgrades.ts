@@ -9,33 +9,21 @@ import type { Fault, Run } from '../runner/parts.ts';
 const FINISH_TRIES = 3;
 const FINISH_MS = 5_000;
 
-/** The versions of the earlier releases that nodes talk to. */
-const FORMER_VERSIONS = Array.from(
-  { length: PROTOCOL_VERSION - PROTOCOL_VERSION_MIN },
-  (_, at) => PROTOCOL_VERSION_MIN + at,
-);
-
 /**
- * An upgrade under faults. One of the earlier releases made the cluster. Nodes change between its program and this one at random times,
+ * An upgrade under faults. The previous release made the cluster. Nodes change between its program and this one at random times,
  * and now and then somebody tries to finish the upgrade.
  */
 export class Upgrades implements Fault {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #tell: (line: string) => void;
-  /** The protocol version of the release that made the cluster. */
-  readonly #former: number;
-  /** From then on the operator goes only forward, so that what needs a finished upgrade is switched on under load. */
-  readonly #hurriesFromMs: number;
   #isOver = false;
 
-  constructor({ cluster, tell, has }: Run, random: SeededRandom) {
+  constructor({ cluster, tell }: Run, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#tell = tell;
-    this.#former = random.pick(FORMER_VERSIONS);
-    this.#hurriesFromMs = has('local-read-changes') ? random.between(2_000, 8_000) : Infinity;
-    for (const member of cluster.members) member.protocol = this.#former;
+    for (const member of cluster.members) member.protocol = PROTOCOL_VERSION_MIN;
     cluster.installsNeededProgram = true;
   }
 
@@ -43,22 +31,16 @@ export class Upgrades implements Fault {
     while (!this.#isOver) {
       await this.#cluster.time.sleep(this.#random.between(200, 2_500));
       if (this.#isOver) return;
-      if (this.#cluster.time.nowMs >= this.#hurriesFromMs) await this.#goForward();
-      else if (this.#random.chance(0.2)) await this.#tryToFinish();
+      if (this.#random.chance(0.2)) await this.#tryToFinish();
       else await this.#changeProgram(this.#random.pick(this.#cluster.members));
     }
   }
 
-  async #goForward(): Promise<void> {
-    for (const member of this.#cluster.members) if (member.protocol === this.#former) await this.#changeProgram(member);
-    if (this.#open.length > 0) await Promise.race([this.#tryToFinish(), this.#cluster.time.sleep(FINISH_MS)]);
-  }
-
   async #changeProgram(member: Member): Promise<void> {
-    const isOld = member.protocol === this.#former;
+    const isOld = member.protocol === PROTOCOL_VERSION_MIN;
     // More often forward than back, so that at times all run the new one.
     if (!isOld && this.#random.chance(0.7)) return;
-    member.protocol = isOld ? PROTOCOL_VERSION : this.#former;
+    member.protocol = isOld ? PROTOCOL_VERSION : PROTOCOL_VERSION_MIN;
     this.#tell(`${member.name} goes on with version ${member.protocol}`);
     if (!member.process) return;
     this.#cluster.crash(member);

@@ -93,15 +93,4 @@ export const HOME_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${LEASES}/grants.ts`, find: "reader, undefined, 'all')", replacement: 'reader, undefined, [])' }],
     foundBy: seeds('lease-scenarios', 140),
   },
-  'home-before-upgrade': {
-    rule: '`localReads: home` is rejected until the upgrade is finished',
-    edits: [
-      {
-        file: 'packages/core/src/protocol/protocol.ts',
-        find: 'HOME_READS_SINCE = 16',
-        replacement: 'HOME_READS_SINCE = 0',
-      },
-    ],
-    foundBy: seeds('registers+upgrade+local-read-changes'),
-  },
 };

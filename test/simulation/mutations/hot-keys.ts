@@ -126,17 +126,6 @@ export const HOT_KEY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('busy-keys-by-region', 'nodesOfOneRegionMeetAtOneOfThem'),
   },
-  'key-moves-before-upgrade': {
-    rule: 'keys meet in their region only after the upgrade',
-    edits: [
-      {
-        file: `${STRONG}/contention/hot-keys.ts`,
-        find: 'if (!upgrade.isEnabled(USED_KEYS_SINCE)) return;',
-        replacement: '',
-      },
-    ],
-    foundBy: scenario('busy-keys-by-region', 'keyMeetsInWashingtonUntilTheUpgradeIsFinished'),
-  },
   'moved-key-competes-with-its-past': {
     rule: 'transactions on a key that has moved wait for those at its former node',
     edits: [

@@ -275,8 +275,8 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
-        find: '!areNestedListsEqual(kept.answer.numbers, numbers)',
-        replacement: 'numbers.some((number, at) => number && number !== kept.answer?.numbers[at])',
+        find: '!areNestedListsEqual(kept.response.numbers, numbers)',
+        replacement: 'numbers.some((number, at) => number && number !== kept.response?.numbers[at])',
       },
     ],
     foundBy: scenario('lease-renewals', 'oneLeaseEndsAndTheOtherLasts'),

@@ -31,9 +31,20 @@ export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     foundBy: scenario('same-cluster', 'snapshotFromBeforeRename'),
   },
   'common-history-ignored': {
-    rule: 'a cluster can be renamed while some nodes run the previous release',
+    rule: 'stores without a cluster id or former names recognize each other by their history',
     edits: [{ file: IDENTITY, find: 'other.storeIds.includes(id)', replacement: 'false' }],
-    foundBy: scenario('same-cluster', 'renamedDuringUpgrade'),
+    foundBy: scenario('same-cluster', 'halfRenamedWithoutId'),
+  },
+  'old-cluster-gets-new-defaults': {
+    rule: 'a cluster whose stores predate the current defaults keeps the placement of `default`',
+    edits: [
+      {
+        file: 'packages/core/src/protocol/protocol.ts',
+        find: 'DEFAULTS_SINCE = 14',
+        replacement: 'DEFAULTS_SINCE = 0',
+      },
+    ],
+    foundBy: scenario('defaults', 'clusterOfFirstReleaseKeepsItsKeys'),
   },
   'swapped-database-used': {
     rule: 'a running node does not follow its database address to another cluster',

@@ -212,11 +212,6 @@ export const REPLACED_RECORD_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/repair/disputes.ts`, find: 'if (unexplained) throw', replacement: 'if (false) throw' }],
     foundBy: scenario('disputed-rows', 'dropNeedsEvidence'),
   },
-  'drop-ignores-old-release': {
-    rule: 'drop-restored fails if an accused store stays incomplete',
-    edits: [{ file: `${NODE}/repair/disputes.ts`, find: 'if (id === accused)', replacement: 'if (false)' }],
-    foundBy: scenario('disputed-rows', 'dropNeedsEveryReplica'),
-  },
   'preview-ignores-third-replica': {
     rule: 'the preview counts no key that a third replica has',
     edits: [{ file: `${NODE}/repair/drop-preview.ts`, find: ' && !held.has(key)', replacement: '' }],

@@ -94,15 +94,4 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: 'packages/server/src/node/kv/write-ids.ts', find: 'now?.epoch !== epoch', replacement: '!now' }],
     foundBy: scenario('retries', 'retryEntersNoReplacedNamespace'),
   },
-  'ticket-before-the-upgrade': {
-    rule: 'rule 6 of retries: there are no tickets beside older nodes',
-    edits: [
-      {
-        file: 'packages/server/src/node/kv/write-ids.ts',
-        find: "'strong' || !upgrade.isEnabled(RETRYABLE_WRITES_SINCE)",
-        replacement: "'strong'",
-      },
-    ],
-    foundBy: scenario('retries', 'olderNodesMeanNoTickets'),
-  },
 };

@@ -113,17 +113,6 @@ export const TRANSACTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('outcome-notices', 'promisesShowTheIntent'),
   },
-  'outcomes-skip-older-nodes': {
-    rule: 'all nodes get all outcomes while one of 0.9.0 is connected',
-    edits: [
-      {
-        file: 'packages/server/src/node/strong/transactions/status-notices.ts',
-        find: ' || needBroadcast(peers.all())',
-        replacement: '',
-      },
-    ],
-    foundBy: scenario('outcome-notices', 'whoGetsAnOutcome'),
-  },
   'read-shows-intent': {
     rule: '6: a read shows only an intent that has committed',
     edits: [

@@ -66,11 +66,6 @@ export const VOTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('voters', 'nonVoterMissesRevocation'),
   },
-  'voters-before-upgrade': {
-    rule: 'all stores vote while a node may go back to 0.10.0',
-    edits: [{ file: `${NODE}/layout/voter-choice.ts`, find: 'upgrade.isEnabled(VOTERS_SINCE)', replacement: 'true' }],
-    foundBy: scenario('voters', 'allVoteUntilUpgradeIsFinished'),
-  },
   'retired-stores-get-votes': {
     rule: 'a layout change leaves a majority of voters that are not retired',
     edits: [{ file: `${NODE}/layout/voter-choice.ts`, find: ' - absent.length <', replacement: ' <' }],

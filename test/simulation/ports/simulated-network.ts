@@ -5,7 +5,6 @@ import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Lane, SpokenVersions, Transport, TransportHandler } from '@meridian/server/ports/transport';
 import type { Trace } from '../cluster/trace.ts';
-import { asSeenBy } from './older-protocols.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { SimulatedWires } from './simulated-wires.ts';
 import type { VirtualTime } from './virtual-time.ts';
@@ -239,7 +238,7 @@ export class SimulatedNetwork {
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
       this.#trace.add(this.#time.nowMs, from, '>', to, message[KIND], message[1]);
-      const received = this.#received(asSeenBy(link.version, message));
+      const received = this.#received(message);
       if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
       else this.#disconnect(from, to, 'it sent an invalid message');
     };

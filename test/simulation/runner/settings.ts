@@ -58,8 +58,6 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     share: 0.08,
     round: 4,
     needs: ['lease-reads'],
-    // It is rejected then. `local-read-changes` sets it once the upgrade is finished.
-    excludes: ['upgrade'],
   },
   'large-cluster': {
     about: 'there are three regions of nine stores',

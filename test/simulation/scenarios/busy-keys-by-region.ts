@@ -5,7 +5,6 @@ import { decodeQuestions } from '@meridian/core/consensus/codec/register-questio
 import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { DECIDED, type Message, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import {
   optionsOf,
   type Regions,
@@ -275,18 +274,5 @@ export function lineOfALockKeepsItsOrderWhenRegionsJoin(): Promise<void> {
     };
     await Promise.all(nodes.map(work));
     deepStrictEqual(holders, [...nodes.keys()]);
-  });
-}
-
-/** Frankfurt runs an earlier release, which would not say that it uses the key. */
-export function keyMeetsInWashingtonUntilTheUpgradeIsFinished(): Promise<void> {
-  const play = async (cluster: TestCluster): Promise<void> => {
-    const tokyo = new Clients(cluster, 'ap-1', 2);
-    await expectDecidedAt(cluster, 'us-1', 2_000);
-    await expectAllCounted(cluster, tokyo);
-  };
-  return inBank(play, {}, (cluster) => {
-    withDemoDelays(cluster);
-    cluster.member('eu-1').protocol = USED_KEYS_SINCE - 1;
   });
 }

@@ -244,7 +244,6 @@ export function replacedMachineStaysOutOfBackup(): Promise<void> {
   });
 }
 
-/** Release 0.9.0 left this conflict even if the machine took no write. */
 export function excludedMachineKeepsItsEarlierBackups(): Promise<void> {
   return withProduction([SEVERAL], async (production) => {
     const atMs = wallMsOf(production.cluster) - 1;

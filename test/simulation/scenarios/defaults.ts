@@ -1,8 +1,9 @@
 // What the namespace `default` is like in a new cluster and in an old one, whose nodes must never disagree about that.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { ONE_COPY_PER_MACHINE_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_METADATA } from '@meridian/server/ports/store';
 import {
   codeOf,
   layoutOf,
@@ -90,22 +91,30 @@ export function oneMachineKeepsOneCopyUnlessAsked(): Promise<void> {
   return onCluster({ us: 4 }, play, onOneMachine);
 }
 
-/** The node that is asked has the new release, and a new disk. */
-export function olderClusterOnOneMachineKeepsThreeCopies(): Promise<void> {
+/**
+ * The first release agreed on no layout, so only the versions in its stores show that the cluster is not new. The
+ * stopped nodes start one after another.
+ */
+export function clusterOfFirstReleaseKeepsItsKeys(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
+    const nodes = cluster.simulated.members.map(({ name }) => name);
     for (const key of KEYS) await cluster.put('us-1', key, key);
-    cluster.wipe('us-1');
-    cluster.member('us-1').protocol = PROTOCOL_VERSION;
-    await cluster.start('us-1');
     await cluster.settle();
-    await ensureSettings(cluster, { placement: { us: 3 }, partitionBy: 'tag' });
-    deepStrictEqual(await placementOfNew(cluster, 'plain'), { us: 3 });
-    await ensureKeys(cluster, 'us-1');
+    for (const node of nodes) {
+      await cluster.member(node).process?.store.setMetadataEntry(PROTOCOL_METADATA, '{"madeBy":9}');
+      cluster.crash(node);
+      cluster.disk(node).loseRows(isInCatalog);
+    }
+    cluster.simulated.keepsOldDefaults = false;
+    for (const node of nodes) {
+      await cluster.start(node);
+      await cluster.time.sleep(3_000);
+    }
+    await cluster.settle();
+    for (const node of nodes) await ensureKeys(cluster, node);
+    await ensureSettings(cluster, { placement: 'all', partitionBy: undefined }, nodes);
   };
-  return onCluster({ us: 4 }, play, (cluster) => {
-    onOneMachine(cluster);
-    for (const member of cluster.simulated.members) member.protocol = ONE_COPY_PER_MACHINE_SINCE - 1;
-  });
+  return onCluster({ us: 2, eu: 1, ap: 1 }, play, withOldDefaults);
 }
 
 /** In the end, no disk is left that the earlier release has made. */

@@ -1,9 +1,8 @@
 // One store has keys that another lacks, and no marker tells whether they were lost there or restored here.
 
 import { deepStrictEqual, equal, match, rejects } from 'node:assert';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { hasExtraFields, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
 import { COMPARED_MS, compareAt, expectIncomplete, expectValues, loseRows, refill } from './lost-rows.testing.ts';
@@ -125,7 +124,7 @@ export function dropKeepsUnreplicatedWrite(): Promise<void> {
   });
 }
 
-/** Nothing is erased while a replica is down, or ignores the request to clear it, as 0.10.0 does. */
+/** Nothing is erased while a replica is down. */
 export function dropNeedsEveryReplica(): Promise<void> {
   return onDatabases(THREE_REGIONS, ['us-1'], async (cluster) => {
     await restoreDeletedRows(cluster);
@@ -136,19 +135,13 @@ export function dropNeedsEveryReplica(): Promise<void> {
     await rejects(refills.dropRestored('us-1', optionsOf()), /ap-1/);
     await cluster.start('ap-1');
     await cluster.settle();
-    cluster.passes = (_from, to, message) => {
-      const fields = to === 'ap-1' && hasExtraFields(message) ? (message.at(-1) as [number][]) : [];
-      fields.splice(0, fields.length, ...fields.filter(([tag]) => tag !== EXTRA.clearsAccusation));
-      return true;
-    };
-    await rejects(refills.dropRestored('us-1', optionsOf()), /ap-1 runs an earlier release/);
     await cluster.time.sleep(COMPARED_MS);
     await expectValues(cluster, 'gone', ['old', '', '']);
     expectIncomplete(cluster, ['eu-1', 'ap-1']);
   });
 }
 
-/** An accusation from 0.10.0 comes without evidence. The store that made it must compare again first. */
+/** An accusation that release 0.10.0 has stored has no evidence. The store that made it must compare again first. */
 export function dropNeedsEvidence(): Promise<void> {
   return onDatabases({ us: 1, eu: 1 }, ['us-1'], async (cluster) => {
     await restoreDeletedRows(cluster);

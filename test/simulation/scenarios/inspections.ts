@@ -3,7 +3,6 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { DESCRIBE_SINCE } from '@meridian/core/protocol/protocol';
 import {
   onCluster,
   optionsOf,
@@ -41,12 +40,6 @@ async function diverge(cluster: TestCluster): Promise<void> {
 
 export function divergedReplicasStayAsTheyAre(): Promise<void> {
   return onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, diverge);
-}
-
-export function replicaRunsPreviousRelease(): Promise<void> {
-  return onCluster(THREE_REGIONS, diverge, (cluster) => {
-    cluster.member('ap-1').protocol = DESCRIBE_SINCE - 1;
-  });
 }
 
 export function bothSidesOfPartitionInspect(): Promise<void> {

@@ -1,7 +1,6 @@
 // One renewal stands for the leases of two namespaces. The reader has them only from the grantor, and each story ends with a write that it misses.
 
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
-import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
 import { optionsOf, THREE_REGIONS, valuesOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { KEY, LeaseCluster, OTHER_NAMESPACE, WRITE_MS } from '../leases/lease-cluster.ts';
 import { fromReader, GRANTOR, NO_VALUES, READER, toReader, WRITER } from '../leases/lease-scenarios.ts';
@@ -62,11 +61,6 @@ export const oneLeaseEndsAndTheOtherLasts = () => withTwoNamespaces(endOtherLeas
 export const oneLeaseOfASharedStoreEnds = () =>
   withTwoNamespaces(endOtherLease, ({ simulated }) => {
     for (const member of simulated.members) member.disk = simulated.newServer();
-  });
-
-export const oneLeaseOfAnEarlierReleaseEnds = () =>
-  withTwoNamespaces(endOtherLease, (cluster) => {
-    cluster.member(GRANTOR).protocol = SHORT_RENEWALS_SINCE - 1;
   });
 
 /** The reader wants only the other namespace, and then only the first. Returns what sends its calls for the former list again. */

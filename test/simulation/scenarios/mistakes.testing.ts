@@ -14,12 +14,16 @@ export const WITH_DATABASE: Regions = { us: 1, eu: { sharing: 2 }, ap: 1 };
 
 type Play = (cluster: TestCluster) => Promise<void>;
 
+async function writeData(cluster: TestCluster): Promise<void> {
+  await createLocks(cluster);
+  for (const where of [{}, LOCKS]) await cluster.put('us-1', 'kept', 'real', where);
+  await cluster.settle();
+}
+
 /** Plays on a cluster that has the key `kept` in `default` and in a strong namespace. Afterwards, every node must serve both. */
 export function withData(regions: Regions, play: Play, prepare?: (cluster: TestCluster) => void): Promise<void> {
   const whole: Play = async (cluster) => {
-    await createLocks(cluster);
-    for (const where of [{}, LOCKS]) await cluster.put('us-1', 'kept', 'real', where);
-    await cluster.settle();
+    await writeData(cluster);
     await play(cluster);
     await ensureWhole(cluster);
   };
@@ -60,6 +64,21 @@ export async function restartOn(cluster: TestCluster, store: string, given?: Mem
   for (const { name } of members) cluster.crash(name);
   for (const member of members) await cluster.simulated.start(Object.assign(member, { disk }));
   return former;
+}
+
+/**
+ * Founds the cluster again with its data, but without an id, like the clusters of releases before 0.9.0. It leaves
+ * ap-1 stopped, because the nodes choose an id as soon as all stores are connected.
+ */
+export async function foundWithoutId(cluster: TestCluster): Promise<void> {
+  const { members } = cluster.simulated;
+  stopAll(cluster);
+  for (const store of new Set(members.map(({ storeName }) => storeName))) await restartOn(cluster, store);
+  while (!members.every(({ process }) => process?.node.isBootstrapped)) await cluster.time.sleep(1);
+  cluster.crash('ap-1');
+  await cluster.settle();
+  await writeData(cluster);
+  for (const { disk } of members) equal(disk.durableNote('cluster-id'), undefined);
 }
 
 export function stopAll(cluster: TestCluster): void {

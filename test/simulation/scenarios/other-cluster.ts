@@ -3,7 +3,7 @@
 import { deepStrictEqual, equal, match, rejects } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ORIGIN } from '@meridian/core/protocol/messages';
-import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { Member } from '../cluster/member.ts';
 import { contentOf, disksOfOtherCluster } from '../cluster/other-cluster.ts';
@@ -11,6 +11,7 @@ import { SeededRandom } from '../ports/seeded-random.ts';
 import type { SimulatedServer } from '../ports/simulated-database.ts';
 import {
   ensureRejects,
+  foundWithoutId,
   healthOf,
   onBothEngines,
   rename,
@@ -63,19 +64,33 @@ export function storeOfClusterWithSameName(): Promise<void> {
 export function storeOfStagingDuringUpgrade(): Promise<void> {
   return onBothEngines(
     async (cluster) => {
-      const wrong = (await otherDisks(cluster, 'staging', CLUSTER_ID_SINCE - 1))('eu-1');
+      const wrong = (await otherDisks(cluster, 'staging', PROTOCOL_VERSION_MIN))('eu-1');
       for (const stores of [['eu-1'], ['us-1', 'ap-1']]) {
         for (const member of cluster.simulated.members)
           if (stores.includes(member.storeName)) member.protocol = PROTOCOL_VERSION;
         for (const store of stores) await restartOn(cluster, store, cluster.member(store).disk);
         await cluster.settle();
-        await mountAndUndo(cluster, wrong, /staging, not test/);
+        await mountAndUndo(cluster, wrong, /staging \[\w+\], not test \[\w+\]/);
       }
     },
     ({ simulated }) => {
-      for (const member of simulated.members) member.protocol = CLUSTER_ID_SINCE - 1;
+      for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
     },
   );
+}
+
+/** Only the names differ, because the cluster has no id yet. */
+export function storeOfStagingWithoutId(): Promise<void> {
+  return onBothEngines(async (cluster) => {
+    const wrong = (await otherDisks(cluster, 'staging'))('eu-1');
+    await foundWithoutId(cluster);
+    const right = await restartOn(cluster, 'eu-1', wrong);
+    await cluster.start('ap-1');
+    await cluster.settle();
+    await ensureRejects(cluster, 'eu-1', 'other-cluster');
+    equal(cluster.member('us-1').disk.durableNote('cluster-id'), undefined);
+    await restartOn(cluster, 'eu-1', right);
+  });
 }
 
 /** Staging was made from snapshots of this cluster, so it has the same id. */

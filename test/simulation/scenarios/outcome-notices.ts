@@ -1,6 +1,7 @@
 // The outcome of a transaction goes only to the stores of its keys. That must cost no other node a round trip.
 
 import { deepStrictEqual, ok } from 'node:assert';
+import type { NodeName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { DECIDED, DECIDED_FIELD } from '@meridian/core/protocol/messages';
 import type { KeyOperation } from '@meridian/server/node/service/key-values';
@@ -42,14 +43,26 @@ async function* keysAt(cluster: TestCluster, first: string, second: string): Asy
   }
 }
 
-/** With a node of 0.9.0 in the cluster, all nodes get all outcomes. */
-function withOlderNode(cluster: TestCluster): void {
+type Prepare = (cluster: TestCluster) => void;
+
+/** The network copies each outcome to the other nodes of the receiver's region, so that all nodes get all outcomes. */
+function withBroadcast(cluster: TestCluster): void {
   withDemoDelays(cluster);
-  cluster.member('eu-2').release = '0.9.0';
+  const { members, network } = cluster.simulated;
+  let isCopying = false;
+  cluster.passes = (from, to, message) => {
+    if (message[KIND] !== DECIDED || isCopying) return true;
+    isCopying = true;
+    for (const { name, region } of members)
+      if (name !== from && name !== to && region === cluster.member(to).region)
+        network.send(from as NodeName, name, message);
+    isCopying = false;
+    return true;
+  };
 }
 
 /** us-1 commits on two keys. ap-2, which holds neither, then uses one of them together with a key of its own. */
-async function timesOf(regions: Regions, delaysMs: readonly number[], prepare: typeof withOlderNode) {
+async function timesOf(regions: Regions, delaysMs: readonly number[], prepare: Prepare) {
   const times = new Map<string, number>();
   const play = async (cluster: TestCluster): Promise<void> => {
     const [theirs, own] = [keysAt(cluster, 'us-1', 'ap-1'), keysAt(cluster, 'us-2', 'ap-2')];
@@ -67,7 +80,7 @@ async function timesOf(regions: Regions, delaysMs: readonly number[], prepare: t
 }
 
 async function compareWithBroadcast(regions: Regions, delaysMs: readonly number[]): Promise<void> {
-  const broadcast = await timesOf(regions, delaysMs, withOlderNode);
+  const broadcast = await timesOf(regions, delaysMs, withBroadcast);
   const times = await timesOf(regions, delaysMs, withDemoDelays);
   const slower = [...times].filter(([name, ms]) => ms > (broadcast.get(name) as number) + LOCAL_MS);
   deepStrictEqual(slower, []);
@@ -83,7 +96,7 @@ export function promisesShowTheIntent(): Promise<void> {
   return compareWithBroadcast({ ...TWO_EACH, sa: 1, au: 1 }, [0]);
 }
 
-async function toldOfCommit(prepare: typeof withOlderNode, isHot: boolean): Promise<ReadonlySet<string>> {
+async function toldOfCommit(isHot: boolean): Promise<ReadonlySet<string>> {
   const told = new Set<string>();
   const play = async (cluster: TestCluster): Promise<void> => {
     const keys = keysAt(cluster, 'us-1', 'ap-1');
@@ -97,13 +110,12 @@ async function toldOfCommit(prepare: typeof withOlderNode, isHot: boolean): Prom
     await transact(cluster, 'us-1', operations);
     await cluster.time.sleep(100);
   };
-  await inBank(play, {}, prepare, TWO_EACH);
+  await inBank(play, {}, withDemoDelays, TWO_EACH);
   return told;
 }
 
 export async function whoGetsAnOutcome(): Promise<void> {
-  const told = await toldOfCommit(withDemoDelays, false);
+  const told = await toldOfCommit(false);
   ok(told.has('ap-1') && !told.has('ap-2') && !told.has('us-2'), `the outcome went to ${[...told].join(', ')}`);
-  deepStrictEqual((await toldOfCommit(withOlderNode, false)).size, 6, 'beside a node of 0.9.0');
-  deepStrictEqual((await toldOfCommit(withDemoDelays, true)).size, 6, 'on hot keys');
+  deepStrictEqual((await toldOfCommit(true)).size, 6, 'on hot keys');
 }

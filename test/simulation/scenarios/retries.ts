@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { RESULT_KEEP_MS } from '@meridian/core/consensus/paxos/client-writes';
-import { RETRYABLE_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import { codeOf, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { KeyMutation } from '@meridian/server/node/service/key-values';
 import { unwrapOutcome } from '@meridian/server/node/service/outcome';
@@ -95,17 +94,5 @@ export function retryEntersNoReplacedNamespace(): Promise<void> {
     await drops.drop(EXACT, optionsOf());
     await namespaces.put(EXACT, { mode: 'strong' }, optionsOf());
     deepStrictEqual(await codeOf(retry('eu-1')), 'INVALID_PARAMETER');
-  });
-}
-
-export function olderNodesMeanNoTickets(): Promise<void> {
-  const play = async (clients: StrongClients): Promise<void> => {
-    const { first, ticket } = await copiesOf(clients, { kind: 'put', value });
-    deepStrictEqual([ticket, (await first('us-1')).head.ticket], [undefined, undefined]);
-    // The row has nothing that the older node could not decode, so only the same node knows the copy.
-    deepStrictEqual([(await first('us-1')).existed, (await first('eu-1')).existed], [false, true]);
-  };
-  return onStrongCluster(THREE_REGIONS, {}, play, (cluster) => {
-    cluster.member('ap-1').protocol = RETRYABLE_WRITES_SINCE - 1;
   });
 }

@@ -1,23 +1,32 @@
 // The check of the cluster's identity neither partitions nor blocks a real cluster. Each scenario ends with all nodes serving all data.
 
 import { deepStrictEqual, equal, ok } from 'node:assert';
-import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import {
   onCluster,
   optionsOf,
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { ensureWhole, healthOf, onBothEngines, rename, restartOn, stopAll, withData } from './mistakes.testing.ts';
+import {
+  ensureWhole,
+  foundWithoutId,
+  healthOf,
+  onBothEngines,
+  rename,
+  restartOn,
+  stopAll,
+  withData,
+} from './mistakes.testing.ts';
 import { LOCKS } from './staging.testing.ts';
 
 const idAt = (cluster: TestCluster, node: string) => cluster.member(node).disk.durableNote('cluster-id');
 
 function ofPreviousRelease({ simulated }: TestCluster): void {
-  for (const member of simulated.members) member.protocol = CLUSTER_ID_SINCE - 1;
+  for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
 }
 
-async function restartInTurn(cluster: TestCluster, protocol = PROTOCOL_VERSION): Promise<void> {
+async function restartInTurn(cluster: TestCluster, protocol: number): Promise<void> {
   for (const member of cluster.simulated.members) {
     cluster.crash(member.name);
     await cluster.simulated.start(Object.assign(member, { protocol }));
@@ -66,35 +75,34 @@ export function snapshotFromBeforeRename(): Promise<void> {
   });
 }
 
-export function renamedDuringUpgrade(): Promise<void> {
-  const play = async (cluster: TestCluster): Promise<void> => {
-    // As the previous release does at its start.
-    for (const node of ['us-1', 'ap-1']) await cluster.member(node).process?.store.setMetadataEntry('cluster', 'shop');
-    for (const member of cluster.simulated.members) if (member.region === 'eu') member.protocol = PROTOCOL_VERSION;
+/** Releases before 0.9.0 overwrote a store's cluster name at each start. Here, only one store has started since a rename. */
+export function halfRenamedWithoutId(): Promise<void> {
+  return onBothEngines(async (cluster) => {
+    await foundWithoutId(cluster);
+    await cluster.member('us-1').process?.store.setMetadataEntry('cluster', 'shop');
     await renameAll(cluster, 'shop');
-  };
-  return onBothEngines(play, ofPreviousRelease);
+  });
 }
 
 export function upgradedAfterRollback(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
-    for (const protocol of [PROTOCOL_VERSION, CLUSTER_ID_SINCE - 1, PROTOCOL_VERSION]) {
+    const id = idAt(cluster, 'us-1');
+    for (const protocol of [PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION]) {
       await restartInTurn(cluster, protocol);
       await ensureWhole(cluster);
-      equal(idAt(cluster, 'us-1'), undefined);
     }
     await cluster.node('us-1').service.upgrade.finish(optionsOf());
     await cluster.settle();
-    ok(idAt(cluster, 'us-1'));
+    ok(id && idAt(cluster, 'us-1') === id);
   };
   return onBothEngines(play, ofPreviousRelease);
 }
 
 export function majorityFromSnapshotsWithoutId(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
+    await foundWithoutId(cluster);
     const snapshots = ['eu-1', 'us-1'].map((node) => [node, cluster.disk(node).copy()] as const);
-    await restartInTurn(cluster);
-    await cluster.node('us-1').service.upgrade.finish(optionsOf());
+    await cluster.start('ap-1');
     await cluster.settle();
     const id = idAt(cluster, 'ap-1');
     stopAll(cluster);
@@ -105,7 +113,7 @@ export function majorityFromSnapshotsWithoutId(): Promise<void> {
     await cluster.node('ap-1').service.layout.acceptLoss(optionsOf());
     ok(id && idAt(cluster, 'us-1') === id);
   };
-  return withData(THREE_REGIONS, play, ofPreviousRelease);
+  return withData(THREE_REGIONS, play);
 }
 
 export function movedToOtherEngine(): Promise<void> {

@@ -3,7 +3,6 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
 import { DECIDED } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -54,13 +53,16 @@ export function busyKeyRecoversFromHiccup(): Promise<void> {
   return recoversFromHiccup((cluster) => cluster.put('ap-1', 'key', 'value', STRONG));
 }
 
-/** One conflict sends a region's transactions to the meeting node. When that is forgotten, some of them are still under way there. */
-export const busyKeysCoolDownWithoutConflict = () => returnAfterOneConflict(USED_KEYS_SINCE - 1);
+/**
+ * One conflict sends a region's transactions to the meeting node, which stays elsewhere because the region's disk is
+ * slow. When the conflict is forgotten, some of them are still under way there.
+ */
+export const busyKeysCoolDownWithoutConflict = () => returnAfterOneConflict(30);
 
 /** The same, if the keys move back while they are still hot. */
-export const busyKeysMoveBackWithoutConflict = () => returnAfterOneConflict(PROTOCOL_VERSION);
+export const busyKeysMoveBackWithoutConflict = () => returnAfterOneConflict(1);
 
-function returnAfterOneConflict(protocol: number): Promise<void> {
+function returnAfterOneConflict(diskSlowness: number): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     const { time } = cluster;
     const transfer = async (node: string): Promise<number> => {
@@ -77,7 +79,7 @@ function returnAfterOneConflict(protocol: number): Promise<void> {
   };
   return inBank(play, {}, (cluster) => {
     withDemoDelays(cluster);
-    for (const member of cluster.simulated.members) member.protocol = protocol;
+    cluster.disk('ap-1').slowness = diskSlowness;
   });
 }
 

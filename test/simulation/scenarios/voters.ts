@@ -1,7 +1,6 @@
 // Only some stores vote on the metadata. It survives the loss of any region, and a revoked token stays revoked.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
-import { VOTERS_SINCE } from '@meridian/core/protocol/protocol';
 import { optionsOf, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { isAccept } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { insist } from '../changes/application.ts';
@@ -176,26 +175,6 @@ export function retiredStoresWouldBeMostVoters(): Promise<void> {
     const { layout } = operator.node.service;
     const { regions, version } = await layout.agreed(optionsOf());
     await rejects(layout.change(regions, version, { ...optionsOf(), voting: 'all' }), { message: /4 of its 6 voters/ });
-  });
-}
-
-export function allVoteUntilUpgradeIsFinished(): Promise<void> {
-  const operator = new Operator(FOUR);
-  const { cluster } = operator;
-  for (const member of cluster.simulated.members) member.protocol = VOTERS_SINCE - 1;
-  return operator.play(THREE, async () => {
-    for (const member of cluster.simulated.members) {
-      member.protocol = VOTERS_SINCE;
-      await operator.restart(member.name);
-    }
-    const { layout, upgrade } = operator.node.service;
-    const { regions } = await layout.agreed(optionsOf());
-    await rejects(layout.plan(regions, { ...optionsOf(), voting: 'balanced' }), { code: 'UPGRADE_NOT_READY' });
-    await operator.changeOnline({ add: 'us-3', remove: 'us-2' });
-    deepStrictEqual((await votersOf(operator)).length, 4);
-    await upgrade.finish(optionsOf({ timeoutMs: 10_000 }));
-    await operator.changeOnline({ add: 'us-4', remove: 'us-3' });
-    deepStrictEqual(await votersOf(operator), ['us-1', 'eu-1', 'ap-1']);
   });
 }
 

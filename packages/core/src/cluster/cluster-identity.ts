@@ -9,8 +9,8 @@ export const FORMER_NAMES_MAX = 32;
 /** The cluster identity that a store persists. */
 export interface ClusterIdentity {
   /**
-   * Agreed by consensus, and never changed. `null` until then: while a cluster is new, or before an upgraded cluster
-   * has run `meridian upgrade finish`. Disk snapshots from those times also have `null`.
+   * Agreed by consensus, and never changed. `null` until then: that is, until all its stores have been
+   * connected at once. Disk snapshots from that time also have `null`.
    */
   readonly id: string | null;
   /** The cluster's name. After a rename in the cluster file, the old name stays until other stores confirm the new. */
@@ -35,7 +35,7 @@ export function isSameCluster(one: StoreOrigin, other: StoreOrigin, nameInFile: 
   const namesFit = one.name === other.name || missedRename(one, other) || missedRename(other, one);
   // A cluster that was cloned from snapshots has the id of its original, so the names must match too.
   if (one.id !== null && other.id !== null) return one.id === other.id && namesFit;
-  // Releases before 0.9.0 keep no former names. After a rename under such a release, only the shared
+  // Stores of releases before 0.9.0 have no former names. After a rename under such a release, only the shared
   // replication history shows that the stores belong together.
   return namesFit || one.storeIds.some((id) => other.storeIds.includes(id));
 }

@@ -14,19 +14,9 @@
 //   stores/<store id>/<copy>.<epoch>/<after>-<up to>-<time of the last>-<time of the first>-<number of segments>.tar
 
 import { type Sequence, type StoreId, storeNameOf } from '../base/ids.ts';
-import { NULL_FIELDS_SINCE, RETRYABLE_WRITES_SINCE } from './protocol.ts';
 
-/** The latest version of the backup format. */
+/** The backup format that nodes write. Until an upgrade is finished, the previous release must be able to read it. */
 export const BACKUP_FORMAT = 5;
-
-/**
- * The format that nodes write. Until an upgrade is finished, the previous release must be able to read it.
- * `isProtocolEnabled` returns whether the cluster may use the features of a protocol version.
- */
-export function backupFormatToWrite(isProtocolEnabled: (since: number) => boolean): number {
-  if (isProtocolEnabled(RETRYABLE_WRITES_SINCE)) return BACKUP_FORMAT;
-  return isProtocolEnabled(NULL_FIELDS_SINCE) ? 4 : 3;
-}
 
 /**
  * Formats differ only in what their rows may contain: partial updates since 2, causal metadata since 3,

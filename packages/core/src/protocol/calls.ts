@@ -204,8 +204,8 @@ const scanBack = tuple(
 );
 
 /**
- * Asks a replica for read leases on namespaces. With leases from a majority, the `reader` may serve strong reads from
- * its own store. Result: `leaseResult`.
+ * A reader's request for read leases on namespaces. With leases from a majority, the `reader` may serve strong reads
+ * from its own store. It is sent only to release the leases: RENEW_LEASES requests them. Result: `leaseResult`.
  */
 const lease = tuple(
   { kind: exactValue(LEASE) },
@@ -540,15 +540,11 @@ const storeBackup = tuple(
 export const backupResult = list(storeBackup, 100);
 /** What a store has garbage-collected in one namespace: the floor covers all removed registers, and the vector all removed records. */
 export const removalSummary = tuple({ floor }, { vector });
-export const removedResult = tuple({ storeId }, { summaries: list(removalSummary, 100_000) });
-/**
- * A `removalSummary`. From the protocol version `REMOVAL_SCOPES_SINCE` on, a *scope* may follow, which limits entries
- * of the vector to the partitions whose removed records had them.
- */
+/** A `removalSummary`. A *scope* may follow, which limits entries of the vector to the partitions whose removed records had them. */
 const scopedSummary = withOptionalFields(removalSummary, encodedScope) as Shape<
   readonly [...ValueOf<typeof removalSummary>, EncodedScope?]
 >;
-export const scopedRemovedResult = tuple({ storeId }, { summaries: list(scopedSummary, 100_000) });
+export const removedResult = tuple({ storeId }, { summaries: list(scopedSummary, 100_000) });
 
 /** Appended to a page of a key listing, because the page may cover more keys than it has rows. */
 export const pageCoverage = tuple(
@@ -667,7 +663,6 @@ export const resolveResult = flag;
  * The result of a CUT call. The meaning of `remark` depends on the step:
  * - After `prepare`, it is the id of an earlier cut, if the store has not changed since that cut. It is `busy` if the
  *   store is unprepared only because its part of the last cut has not reached the backup target yet.
- * - After `lead` and `lead-now`, it is `enough` if a restore can use the cut for all strong namespaces.
  * With the `stored` step, the caller reports that the backup target has the caller's part of the cut. `isDone` then
  * reports whether the target also has the receiver's part.
  */
@@ -729,7 +724,7 @@ export type AbsentResult = ValueOf<typeof absentResult>;
 export type TombstonesCall = ValueOf<typeof tombstones>;
 export type AgreementResult = ValueOf<typeof agreementResult>;
 export type RemovedCall = ValueOf<typeof removed>;
-export type RemovedResult = ValueOf<typeof scopedRemovedResult>;
+export type RemovedResult = ValueOf<typeof removedResult>;
 export type LeaseCall = ValueOf<typeof lease>;
 export type LeaseResult = ValueOf<typeof leaseResult>;
 export type LeaseList = ValueOf<typeof leaseList>;

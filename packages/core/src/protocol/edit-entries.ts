@@ -1,7 +1,7 @@
 // Converts edits (partial updates) to and from the tuples that peer calls carry.
 //
-// An edit is sent in a *detailed form*, whose first element is a *short form* with the basic fields. They are nested
-// only for wire compatibility: the short form is an older format, and is never sent alone.
+// An edit is sent in a *detailed form*, whose first element is a *short form* with the basic fields. The short
+// form is never sent alone.
 
 import type { Edit } from '../record/edits/edit.ts';
 import type { DetailedEdit, WireEdit } from '../record/edits/edit-fields.ts';

@@ -17,7 +17,7 @@ import {
 } from '../base/shape.ts';
 import { FORMER_NAMES_MAX } from '../cluster/cluster-identity.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
-import { allCalls, type Call, RENEW_LEASES } from './calls.ts';
+import { allCalls, type Call } from './calls.ts';
 import {
   extraFields,
   KIND,
@@ -31,7 +31,6 @@ import {
   vector,
   type WireRows,
 } from './message-fields.ts';
-import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from './protocol.ts';
 
 /**
  * The kinds of message between nodes. Each message is an array whose first field is its kind. Records are sent as the bytes of
@@ -136,19 +135,17 @@ export const PING_FIELD = ping.field;
 /** The response to a ping. It echoes the wall-clock time that the ping carried. */
 const pong = tuple({ kind: exactValue(PONG) }, { wallMs: wholeNumber });
 
-/** The shape of a remote call, in a protocol version that knows only the first `callKindCount` kinds of call. */
-const requestOf = (callKindCount: number) =>
-  tuple(
-    { kind: exactValue(REQUEST) },
-    // The call id, which the response repeats.
-    { id: wholeNumber },
-    // The id of the client's request, for the logs.
-    { requestId },
-    // The time remaining until the caller's deadline.
-    { timeoutMs: wholeNumber },
-    { call: oneOfOrLater(allCalls.slice(0, callKindCount)) as Shape<Call> },
-  );
-const request = requestOf(allCalls.length);
+/** A remote call. */
+const request = tuple(
+  { kind: exactValue(REQUEST) },
+  // The call id, which the response repeats.
+  { id: wholeNumber },
+  // The id of the client's request, for the logs.
+  { requestId },
+  // The time remaining until the caller's deadline.
+  { timeoutMs: wholeNumber },
+  { call: oneOfOrLater([...allCalls]) as Shape<Call> },
+);
 export const REQUEST_FIELD = request.field;
 /** The error in the response to a failed call (errors.ts). `figuresJson` has its structured details. */
 const failure = tuple({ code: text(64) }, { detail: text(1000) }, { figuresJson: text(4000) });
@@ -290,18 +287,10 @@ const messages = [
   origin,
 ] as const;
 
-/** The shape of all messages that a version of the protocol knows. */
-export function messageShapeForVersion(version: number): Shape<readonly [number, ...unknown[]]> {
-  // Older versions lack ORIGIN, the last kind of message, and all calls from RENEW_LEASES on.
-  const knownShapes =
-    version < CLUSTER_ID_SINCE ? messages.slice(0, ORIGIN).with(REQUEST, requestOf(RENEW_LEASES)) : messages;
-  // `oneOfOrLater` selects the shape by the message's kind, and also accepts kinds that only later versions know.
-  return oneOfOrLater(
-    knownShapes.map((kind) => withOptionalFields(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
-  );
-}
-
-export const message = messageShapeForVersion(PROTOCOL_VERSION);
+/** The shape of all messages. It selects by the message's kind, and also accepts kinds that only later versions know. */
+export const message: Shape<readonly [number, ...unknown[]]> = oneOfOrLater(
+  messages.map((kind) => withOptionalFields(kind as TupleShape<readonly [number, ...unknown[]]>, extraFields)),
+);
 export type Message = ValueOf<(typeof messages)[number]>;
 export type MessageKind = Message[typeof KIND];
 export type Hello = ValueOf<typeof hello>;

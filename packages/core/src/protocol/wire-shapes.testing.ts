@@ -25,7 +25,6 @@ import {
   renewLeasesResult,
   resolveResult,
   scanResult,
-  scopedRemovedResult,
   sentFieldContext,
   sentTotals,
   shortRegisterResult,
@@ -37,13 +36,12 @@ import {
   writeStepResult,
 } from './calls.ts';
 import { announcedVersions, loadedStatusResult, sentDetails } from './extra-fields.ts';
-import { messageShapeForVersion } from './messages.ts';
-import { DESCRIBE_SINCE, PROTOCOL_VERSION, REMOVAL_SCOPES_SINCE, SHORT_RENEWALS_SINCE } from './protocol.ts';
+import { message } from './messages.ts';
 
 /** The shapes of all messages and results as text. Nodes with the same version of the protocol must have the same shapes. */
-export function wireShapes(version = PROTOCOL_VERSION): string {
+export function wireShapes(): string {
   return [
-    messageShapeForVersion(version),
+    message,
     readResult,
     mergeResult,
     writeResult,
@@ -58,7 +56,7 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     absentResult,
     digestsResult,
     agreementResult,
-    version >= REMOVAL_SCOPES_SINCE ? scopedRemovedResult : removedResult,
+    removedResult,
     backupResult,
     listingPageResult,
     wireEdit,
@@ -79,8 +77,9 @@ export function wireShapes(version = PROTOCOL_VERSION): string {
     shortRegisterResult,
     readStepResult,
     writeStepResult,
-    ...(version >= SHORT_RENEWALS_SINCE ? [renewLeasesResult] : []),
-    ...(version >= DESCRIBE_SINCE ? [describeResult, loadedStatusResult] : []),
+    renewLeasesResult,
+    describeResult,
+    loadedStatusResult,
   ]
     .map(({ name }) => name)
     .join('\n');

@@ -61,8 +61,8 @@ export function createBackupTargetOpener({
     // A URL that is not a named target of the cluster file is checked against its allowed locations (`backupPlaces`).
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
     const location = await openBackupTarget(url, options);
-    // The marker is the same in all formats, so it states the first. With a higher format number, nodes of the previous
-    // release could not add to the backup.
+    // The marker is the same in all formats, so it states the first. With a number above its own, a node of the
+    // previous release could not add to the backup.
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const number = await resolveClusterNumber(location, target, marker, writer, numbers.get(url));
     const clusterDirectory = targetOfCluster(location, number);

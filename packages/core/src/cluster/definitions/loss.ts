@@ -62,7 +62,7 @@ export function mergeLosses(known: readonly Loss[], reported: readonly Loss[]): 
 function covers(one: Loss, other: Loss): boolean {
   if (one.mark < other.mark || one.placedBy !== other.placedBy) return false;
   // A rollback and a plain loss do not cover each other, with one exception: a rollback covers a plain loss with the
-  // same mark, because nodes of release 0.6.0 forward a rollback without `isRollback`.
+  // same mark, because stores of release 0.6.0 recorded a rollback without `isRollback`.
   if (!one.isRollback !== !other.isRollback && !(one.isRollback && one.mark === other.mark)) return false;
   if (other.shutOut?.some((id) => !one.shutOut?.includes(id))) return false;
   const namespaces = new Set(one.namespaces);

@@ -18,8 +18,7 @@ type NamespaceFields = Omit<Namespace, 'id' | 'name'>;
 
 /**
  * The catalog's entry for one namespace name. Each namespace that is created under the name gets a higher `generation`
- * number, and the entry remains after a drop so that no number is reused. Nodes of earlier releases do not know the
- * fields `kept` and `lastGeneration`, and remove a dropped namespace immediately.
+ * number, and the entry remains after a drop so that no number is reused.
  */
 export interface Definition extends NamespaceFields {
   readonly generation: number;

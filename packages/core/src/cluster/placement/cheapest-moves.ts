@@ -139,7 +139,7 @@ export class CheapestMoves {
 
   /**
    * Returns the moves along a cheapest path to the store `end`. If several paths cost the same, all nodes must choose the same path,
-   * including nodes of earlier releases, or their rings would differ. The chosen path is the first that Bellman-Ford finds when each of its
+   * in every release, or their rings would differ. The chosen path is the first that Bellman-Ford finds when each of its
    * rounds visits the stores in the order of their indexes.
    */
   #movesTo(end: number): readonly TokenMove[] {

@@ -32,9 +32,8 @@ it.each([
       regionOf(name, Array.from({ length }, (_none, at) => hostOf(at)).join(' ')),
     );
   const [apart, together] = [regionsOn((at) => `host-${at}`), regionsOn(() => 'host')];
-  expect(defaultPlacement(apart, 'machine')).toEqual(placement);
-  expect(defaultPlacement(together, 'store')).toEqual(placement);
-  expect(defaultPlacement(together, 'machine')).toBe('all');
+  expect(defaultPlacement(apart)).toEqual(placement);
+  expect(defaultPlacement(together)).toBe('all');
 });
 
 it.each([
@@ -50,7 +49,7 @@ it.each([
   ],
 ])('places a namespace on the machines %j as %j', (hosts, placement) => {
   const regions = Object.entries(hosts).map(([name, text]) => regionOf(name, text));
-  expect(defaultPlacement(regions, 'machine')).toEqual(placement);
+  expect(defaultPlacement(regions)).toEqual(placement);
 });
 
 it.each([

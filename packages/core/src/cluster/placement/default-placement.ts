@@ -11,14 +11,12 @@ type Region = HostedStores & { readonly name: string };
  * regions get two each if possible, because if one region held a majority by itself, losing that region would lose
  * the latest strong writes.
  * A region gets at most one replica per machine, because a second replica on a machine costs CPU time and is
- * lost with the first. Clusters created before that rule pass `oneCopyPer: 'store'`, and get at most one per store.
+ * lost with the first.
  */
-export function defaultPlacement(regions: readonly Region[], oneCopyPer: 'machine' | 'store'): Placement {
+export function defaultPlacement(regions: readonly Region[]): Placement {
   const stores = regions.reduce((sum, region) => sum + region.stores.length, 0);
-  const replicasMaxIn = (region: Region): number =>
-    oneCopyPer === 'machine' ? countMachines(region) : region.stores.length;
-  if (regions.length >= COPIES || stores < COPIES || regions.every((region) => replicasMaxIn(region) === 1))
+  if (regions.length >= COPIES || stores < COPIES || regions.every((region) => countMachines(region) === 1))
     return 'all';
   const replicasPerRegion = Math.ceil(COPIES / regions.length);
-  return Object.fromEntries(regions.map((region) => [region.name, Math.min(replicasPerRegion, replicasMaxIn(region))]));
+  return Object.fromEntries(regions.map((region) => [region.name, Math.min(replicasPerRegion, countMachines(region))]));
 }

@@ -32,7 +32,7 @@ const HAS_BASE = 32;
 /**
  * The accept carries `baseHome`: the name of the store that wrote the value being replaced. The replica uses it to
  * determine which read leases the write affects. `null`, for a tombstone or no value, is written as an empty name.
- * Independent of `HAS_BASE`. Requires protocol 16.
+ * Independent of `HAS_BASE`.
  */
 const HAS_BASE_HOME = 64;
 const ACCEPT_ONLY_FLAGS = HAS_NEXT | HAS_CHOSEN | HAS_BASE | HAS_BASE_HOME;

@@ -37,7 +37,6 @@ const FORMAT_WITH_CHANGES = 3;
 const FLAG_TOMBSTONE = 1;
 const FLAG_EXPIRES = 2;
 const FLAG_SESSION = 4;
-/** Nodes before protocol version 13 reject a sibling with this flag as having an unknown type. */
 const FLAG_CAUSAL_METADATA = 128;
 const TYPE_SHIFT = 3;
 /**

@@ -88,7 +88,7 @@ export interface WatchView extends CursorBasis {
 export interface SinglePartitionInfo {
   /** The replicas of the partition. `undefined` while the layout changes. */
   readonly replicas: readonly StoreName[] | undefined;
-  /** The `assignmentHash` that a view of all partitions would have. Cursors of release 0.8.0 carry this hash. */
+  /** The `assignmentHash` that a view of all partitions would have. Cursors that clients stored under release 0.8.0 carry it. */
   readonly fullAssignmentHash: number | undefined;
 }
 

@@ -22,7 +22,7 @@ export interface Markers {
 }
 
 /**
- * A marker of another store id proves nothing. Release 0.10.0 writes no markers, so it may have refilled an emptied
+ * A marker of another store id proves nothing. Release 0.10.0 wrote no markers, so it may have refilled an emptied
  * table under a new id, and left the old marker behind.
  */
 export function doMarkersDiffer(id: StoreId, { inState, inRecords }: Markers): boolean {

@@ -14,18 +14,16 @@ interface Arrival extends Partial<ConnectionPurpose> {
   readonly existing?: 'alive' | 'dead' | 'later';
   readonly isOutbound?: boolean;
   readonly isClosed?: boolean;
-  /** Earlier releases name no purpose. */
-  readonly isOld?: boolean;
 }
 
-function eventsOf({ existing, isOutbound = false, isClosed = false, isOld, ...given }: Arrival): string {
+function eventsOf({ existing, isOutbound = false, isClosed = false, ...given }: Arrival): string {
   const events: string[] = [];
   const liveLinks = new Map<NodeName, PeerLink>();
   const link = stub<PeerLink>({
     supersedes: () => existing === 'later',
     expectsBulkConnection: () => false,
     main: {
-      purpose: isOld ? undefined : { dialerProcessId: 'first' },
+      purpose: { dialerProcessId: 'first' },
       checkLiveness: (onResult) => onResult(existing !== 'dead'),
       close: () => void (liveLinks.delete(PEER) && events.push('replaces')),
     },
@@ -35,9 +33,7 @@ function eventsOf({ existing, isOutbound = false, isClosed = false, isOld, ...gi
     relayPolicy: { mayRelay: (relay) => relay === 'allowed', mayRelayBetween: (_from, to) => to === 'allowed' },
     newHandshakeInfo: () => ({ cluster: 'test', node: 'b', nonce: 'n', versions: { oldest: 1, newest: 1 } }),
   });
-  const purpose = isOld
-    ? undefined
-    : ({ kind: 'main', dialerProcessId: 'first', relayOrDestination: '', ...given } as const);
+  const purpose = { kind: 'main', dialerProcessId: 'first', relayOrDestination: '', ...given } as const;
   const connection = stub<PeerConnection>({ purpose, isClosed, close: () => void events.push('closed') });
   const inbound = new Inbound({ ...context, liveLinks }, () => isOutbound);
   inbound.admit(connection, PEER, (rejection) => events.push(rejection ? 'duplicate' : 'admitted'));
@@ -51,7 +47,6 @@ it.each<[string, Arrival, string]>([
   ['a new connection of the same process', { existing: 'alive' }, 'admitted'],
   ['an attempt that a later one has overtaken', { existing: 'later' }, 'closed'],
   ['a second node with the same name', { existing: 'alive', dialerProcessId: 'second' }, 'duplicate'],
-  ['a second node of an earlier release', { existing: 'alive', isOld: true }, 'duplicate'],
   ['a restarted node', { existing: 'dead', dialerProcessId: 'second' }, 'replaces,admitted'],
   ['a restarted node that has hung up meanwhile', { existing: 'dead', dialerProcessId: 'second', isClosed: true }, ''],
   [

@@ -87,23 +87,23 @@ export class Inbound {
    * `decide()` admits the connection, and `decide(rejection)` rejects it with a reason for the peer.
    */
   admit(connection: PeerConnection, peer: NodeName, decide: (rejection?: HandshakeStep) => void): void {
-    const { purpose } = connection;
+    const purpose = connection.purpose as ConnectionPurpose;
     const link = this.#context.liveLinks.get(peer);
     const existingMain = link?.main;
-    const isSameProcess = purpose !== undefined && purpose.dialerProcessId === existingMain?.purpose?.dialerProcessId;
+    const isSameProcess = purpose.dialerProcessId === existingMain?.purpose?.dialerProcessId;
     // `relayOrDestination` names the node that relays the connection or, in a request to relay, the destination.
     const isRouteAllowed = (): boolean =>
-      !purpose?.relayOrDestination || this.#context.relayPolicy.mayRelay(purpose.relayOrDestination as NodeName, peer);
+      !purpose.relayOrDestination || this.#context.relayPolicy.mayRelay(purpose.relayOrDestination as NodeName, peer);
     // A main connection is unwanted if a later attempt has already connected (`supersedes`). A probe must come from the
     // same process as the main connection, if there is one. A bulk connection must belong to the main connection.
     const isWanted = {
       main: () => !link?.supersedes(connection) && isRouteAllowed(),
       probe: () => (!existingMain || isSameProcess) && isRouteAllowed(),
-      bulk: () => link?.expectsBulkConnection(purpose as ConnectionPurpose),
-      relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose?.relayOrDestination as NodeName),
-    }[purpose?.kind ?? 'main']();
+      bulk: () => link?.expectsBulkConnection(purpose),
+      relay: () => this.#context.relayPolicy.mayRelayBetween(peer, purpose.relayOrDestination as NodeName),
+    }[purpose.kind]();
     if (!isWanted) connection.close('this node does not need this connection, or does not allow its route');
-    else if (!existingMain || isSameProcess || purpose?.kind === 'relay' || this.#isOutbound(connection)) decide();
+    else if (!existingMain || isSameProcess || purpose.kind === 'relay' || this.#isOutbound(connection)) decide();
     else
       existingMain.checkLiveness((isAlive) => {
         if (connection.isClosed) return;

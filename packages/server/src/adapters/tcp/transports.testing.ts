@@ -9,6 +9,7 @@ import { deriveKey } from '../system/derive-key.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { dialerHandshake, type HandshakeStep } from './handshake/handshake.ts';
 import { NONCE_CHARS } from './handshake/handshake-frames.ts';
+import { firstConnection } from './handshake/intents.testing.ts';
 import type { TcpOptions, TcpTransport } from './tcp-transport.ts';
 
 export const A = 'a' as NodeName;
@@ -69,6 +70,7 @@ export async function lastStep(
       isKnownPeer: () => true,
     },
     B,
+    firstConnection(),
   );
   stranger.socket.write(framed(handshake.firstFrame));
   const step = handshake.handleFrame(await stranger.frame());

@@ -344,7 +344,7 @@ describe('a restore changes nothing and says what is wrong', () => {
     chmodSync(first, 0o600);
     writeFileSync(first, bytes.subarray(0, 40));
     await rejected(restore('--all'), 1, /damaged/);
-    const segment = new SegmentWriter().finish(BACKUP_FORMAT + 1);
+    const segment = new SegmentWriter().finish().with(0, BACKUP_FORMAT + 1);
     rmSync(first);
     await rejected(restore('--all'), 1, /a part of the store us is missing/);
     const target = new CodedBackup(await openDirectoryTarget(join(directory, 'backups')), {});

@@ -1,4 +1,3 @@
-import { DESCRIBE_SINCE } from '@meridian/core/protocol/protocol';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { expect, it } from 'vitest';
 import { onCluster, optionsOf } from '../cluster.testing.ts';
@@ -7,20 +6,14 @@ import { Inspection } from './inspection.ts';
 import { portableRecord } from './portable-record.testing.ts';
 import { parsePortableRecord } from './portable-record.ts';
 
-it('inspects the replica on a node that is too old to describe it', () =>
-  onCluster(
-    { us: 1, eu: 1 },
-    async (cluster) => {
-      await cluster.put('us-1', 'k', 'v', { level: 'quorum' });
-      const { replicas } = await cluster.node('us-1').service.inspection.inspect('default', 'k', optionsOf());
-      expect(replicas.map(({ problem }) => problem)).toEqual([null, null]);
-      expect(replicas[0]?.copy?.values).toHaveLength(1);
-      expect(replicas[1]?.copy).toEqual(replicas[0]?.copy);
-    },
-    (cluster) => {
-      cluster.member('eu-1').protocol = DESCRIBE_SINCE - 1;
-    },
-  ));
+it('inspects the replica on another node', () =>
+  onCluster({ us: 1, eu: 1 }, async (cluster) => {
+    await cluster.put('us-1', 'k', 'v', { level: 'quorum' });
+    const { replicas } = await cluster.node('us-1').service.inspection.inspect('default', 'k', optionsOf());
+    expect(replicas.map(({ problem }) => problem)).toEqual([null, null]);
+    expect(replicas[0]?.copy?.values).toHaveLength(1);
+    expect(replicas[1]?.copy).toEqual(replicas[0]?.copy);
+  }));
 
 const NO_COPY = { problem: null, copy: { clock: {}, valueCount: 0 } };
 const UNREACHABLE = { problem: 'us-1 cannot reach it', copy: null };

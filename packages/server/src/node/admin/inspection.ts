@@ -3,15 +3,7 @@ import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { isPlaceholder } from '@meridian/core/consensus/paxos/register';
-import {
-  DESCRIBE,
-  DESCRIBED_VALUES_MAX,
-  type DescribeResult,
-  describeResult,
-  FETCH,
-  fetchResult,
-} from '@meridian/core/protocol/calls';
-import { DESCRIBE_SINCE } from '@meridian/core/protocol/protocol';
+import { DESCRIBE, DESCRIBED_VALUES_MAX, type DescribeResult, describeResult } from '@meridian/core/protocol/calls';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
 import { shownValues } from '@meridian/core/record/view/whole-values';
@@ -49,7 +41,7 @@ export class Inspection implements InspectionService {
   readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
-  /** Gives a strong key's row as readers see it: see `#describe`. */
+  /** Gives a strong key's row as readers see it: see `#describeLocal`. */
   readonly #registers: Strong['visibleRegister'];
 
   constructor(context: Dependencies, namespaces: Namespaces, registers: Strong['visibleRegister']) {
@@ -102,26 +94,19 @@ export class Inspection implements InspectionService {
     if (store === self.store) return withTimeout(clock, waitMs, this.#describeLocal(key), unreachableError);
     const peer = peers.bestNodeOfStore(store);
     if (!peer || !peers.isLive(peer)) throw unreachableError();
-    if ((peer.protocol ?? 0) >= DESCRIBE_SINCE)
-      return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
-    // An older peer does not support `DESCRIBE`, so fetch its whole row and describe it here.
-    const rows = await calls.call(peer.node, requestId, waitMs, [FETCH, [key]], fetchResult);
-    return this.#describe(key, new Map(rows).get(key), false);
+    return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
   }
 
+  /** Summarizes this store's row of the key. */
   async #describeLocal(key: RecordKey): Promise<DescribeResult> {
-    return this.#describe(key, await this.#context.localStore.readBytes(key), true);
-  }
-
-  /** Summarizes a row. `isLocal` is true for a row of this node's store, and false for one fetched from a peer. */
-  async #describe(key: RecordKey, row: Uint8Array | undefined, isLocal: boolean): Promise<DescribeResult> {
+    const row = await this.#context.localStore.readBytes(key);
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
     if (!row || !namespace || namespace === 'dropped') return NO_RECORD;
     if (!isReadable(row)) throw corruptRecordError(key);
-    // A register's stored row may not yet show that its latest value is committed. For a local row, `visibleBytes` adds
+    // A register's stored row may not yet show that its latest value is committed. `visibleBytes` adds
     // what this node knows about that.
-    const record = decodeRowAsRecord(isLocal ? this.#registers.visibleBytes(key, row) : row) ?? EMPTY_RECORD;
+    const record = decodeRowAsRecord(this.#registers.visibleBytes(key, row)) ?? EMPTY_RECORD;
     const liveValues = shownValues(record, viewOptionsOf(this.#context, namespace, record));
     const values = [];
     // Values are decompressed one at a time, and only a copy of the first bytes is kept, because each may be megabytes in size.

@@ -29,7 +29,7 @@ it.each([
 
 it.each([
   [false, 3, 0],
-  [true, 4, 1],
+  [true, 5, 1],
 ])('sends its load and recounts its keys only on request: %s', async (wantsLoad, fields, scans) => {
   const scanStale = vi.fn(async () => {});
   const status = new Status(

@@ -5,13 +5,13 @@ import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { hasQuorum } from '@meridian/core/cluster/placement/quorum';
-import { STATUS } from '@meridian/core/protocol/calls';
+import { STATUS, type statusResult } from '@meridian/core/protocol/calls';
 import {
   EXTRA,
+  loadedStatusResult,
   type ReportedLoad,
   type ReportedStorage,
   readExtraField,
-  storageStatusResult,
 } from '@meridian/core/protocol/extra-fields';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
@@ -82,11 +82,10 @@ const NAMESPACES_SHOWN = 20;
 const NEAR_QUOTA = 0.8;
 
 interface NodeStats extends DataSize {
-  readonly load?: ReportedLoad | undefined;
-  readonly storage?: ReportedStorage | undefined;
+  /** Both are missing from the last known stats of a node that did not respond. */
+  readonly load?: ReportedLoad;
+  readonly storage?: ReportedStorage;
 }
-
-type RequestedStats = Readonly<Record<'wantsLoad' | 'wantsStorage', boolean | undefined>>;
 
 export interface StatusSources {
   readonly sender: StreamSender;
@@ -104,11 +103,7 @@ export interface StatusSources {
 /** Serves /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
   readonly calls: CallHandlers<typeof STATUS> = {
-    [STATUS]: (_call, _from, request) =>
-      this.#onStatus({
-        wantsLoad: readExtraField(request, EXTRA.wantsLoad, flag),
-        wantsStorage: readExtraField(request, EXTRA.wantsStorage, flag),
-      }),
+    [STATUS]: (_call, _from, request) => this.#onStatus(readExtraField(request, EXTRA.wantsLoad, flag) ?? false),
   };
   readonly #context: Dependencies;
   readonly #sources: StatusSources;
@@ -374,13 +369,13 @@ export class Status implements StatusService {
     if (node.name !== self.node) {
       // Do not query a node that has reported that its store is unresponsive.
       if (peers.get(node.name)?.isServing === false) return undefined;
-      // `'status'` is the request id. The `EXTRA` fields ask for the optional parts of the result: see `#onStatus`.
+      // `'status'` is the request id.
       const [keys, bytes, , load, storage] = await calls.call(
         node.name,
         'status',
         STATUS_TIMEOUT_MS,
         [STATUS],
-        storageStatusResult,
+        loadedStatusResult,
         [
           [EXTRA.wantsLoad, true],
           [EXTRA.wantsStorage, true],
@@ -395,7 +390,7 @@ export class Status implements StatusService {
     return this.#ownStats(metrics);
   }
 
-  #ownStats(metrics: StoreMetrics): DataSize & { readonly load: ReportedLoad; readonly storage: ReportedStorage } {
+  #ownStats(metrics: StoreMetrics): Required<NodeStats> {
     const load = this.#context.processLoad?.();
     return {
       keys: this.#keyCount.countKeys(metrics),
@@ -405,19 +400,14 @@ export class Status implements StatusService {
     };
   }
 
-  /**
-   * The load and storage stats are sent only on request, because nodes of 0.8.0 and 0.9.0 reject a
-   * result that is longer than they expect.
-   */
-  async #onStatus({ wantsLoad, wantsStorage }: RequestedStats): Promise<ValueOf<typeof storageStatusResult>> {
+  async #onStatus(wantsLoad: boolean): Promise<ValueOf<typeof statusResult | typeof loadedStatusResult>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
     // Recount the keys only for a status report, which sets `wantsLoad`. An import calls only to get the sequence.
     if (wantsLoad) await this.#keyCount.refresh(metrics);
     const { keys, bytes, load, storage } = this.#ownStats(metrics);
     const status = [keys, bytes, store.sequence] as const;
-    if (!wantsLoad) return status;
-    return wantsStorage ? [...status, load, storage] : [...status, load];
+    return wantsLoad ? [...status, load, storage] : status;
   }
 
   /** For each partition of the namespace, whether this node's store is a replica (`held`). */

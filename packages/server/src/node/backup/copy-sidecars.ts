@@ -13,7 +13,7 @@ import type { BackupListing } from './listing.ts';
 /*
  * A *chain* is the backup of one store: a directory of *segments* (files of rows), first a full backup and then
  * incremental ones. *Sidecars* are the small objects next to the segments, which record the chain's settings or flag a
- * problem. This file names, reads and prunes them. Release 0.3.0 ignores sidecars.
+ * problem. This file names, reads and prunes them.
  */
 
 /** Identifies a chain: the store's id, the chain's number (`copy`), and the layout's version (`epoch`) at its start. */

@@ -1,5 +1,6 @@
 import { NO_SEQUENCE, plainKeyOf } from '@meridian/core/base/ids';
 import { segmentName } from '@meridian/core/protocol/backup-names';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { keyRow, namespaceRow } from '../../restore/segments.testing.ts';
@@ -24,13 +25,13 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const { store, clock } = alone;
   const layout = { epoch: 0, isChanging: false };
   const removed = { upTo: 0 };
-  const upgrade = { isEnabled: (): boolean => true };
+  const cluster = { madeBy: PROTOCOL_VERSION };
   const lostKeys = { hasAny: false };
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
     clock,
     clusterClock: clock,
-    upgrade,
+    upgrade: { knowsNoStoreOlderThan: (version) => cluster.madeBy >= version },
     metrics: newMetrics(),
     lostKeys,
     localStore: { removalSummaryOf: () => removed },
@@ -85,24 +86,13 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       .flatMap(({ object }) =>
         [...decodeSegmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)),
       );
-  return { ...alone, target, layout, removed, upgrade, lostKeys, copy, write, writeMany, interrupt, copies, keys };
+  return { ...alone, target, layout, removed, cluster, lostKeys, copy, write, writeMany, interrupt, copies, keys };
 }
 
 type Scene = ReturnType<typeof sceneOf>;
 const onScene = (play: (scene: Scene) => Promise<void>) => onStore((alone) => play(sceneOf(alone)));
 
 describe('the copy of a store', () => {
-  it.each([
-    [3, false],
-    [5, true],
-  ])('has format %i where a finished upgrade is %s', (format, isFinished) =>
-    onScene(async ({ write, copy, target, upgrade }) => {
-      upgrade.isEnabled = () => isFinished;
-      await write(keyRow('here', 'a'));
-      expect(target.objects.get(segmentName(await copy()))?.[0]).toBe(format);
-    }),
-  );
-
   it('takes to a region only the definitions, and the namespaces that have replicas there', () =>
     onScene(async ({ write, copy, target }) => {
       await write(
@@ -227,7 +217,7 @@ describe('a store continues only its own copy', () => {
       expect(await scene.keys()).toEqual(['kept999']);
     }));
 
-  it('and not one to which an earlier release has added', () =>
+  it('and not one to which a segment was added that it has not recorded', () =>
     onScene(async ({ copy, copies, target }) => {
       const last = await copy();
       await target.write(segmentName({ ...last, atMs: last.atMs + 1 }), Uint8Array.of(3));
@@ -278,6 +268,22 @@ describe('a target that ends otherwise than the store remembers', () => {
       await copy({ lastSegment });
       expect(await keys()).toEqual(['key999']);
     }));
+
+  it.each([
+    ['a fork record', PROTOCOL_VERSION, false, 1],
+    ['no fork record if release 0.6.0 may have written that end without recording it', 14, false, 0],
+    ['a fork record in a cluster of 0.6.0 once the disk records its segments', 14, true, 1],
+  ])('gets %s', (_what, madeBy, hasRecorded, forks) =>
+    onScene(async (scene) => {
+      if (hasRecorded) await scene.copy();
+      const unaware = onDisk(scene, scene.disk.copy());
+      unaware.cluster.madeBy = madeBy;
+      await scene.writeMany('key', 1);
+      await scene.copy();
+      await unaware.copy();
+      expect(findForkedChains(scene.store.id, await listBackup(scene.target))).toHaveLength(forks);
+    }),
+  );
 
   it('gets no fork record if failed attempts have made the store forget its end', () =>
     onScene(async ({ copy, interrupt, layout, clock, store, target }) => {

@@ -12,8 +12,7 @@
 // segments are read into memory first, and uploaded later.
 
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
-import { backupFormatToWrite, chainDirectoryOf, segmentName } from '@meridian/core/protocol/backup-names';
-import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
+import { chainDirectoryOf, segmentName } from '@meridian/core/protocol/backup-names';
 import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
@@ -28,7 +27,7 @@ import {
   isUpToDate,
 } from './find-copy.ts';
 import { hasNoGaps, listBackup } from './listing.ts';
-import { isAheadOfDisk, type OwnSegment, recordSegments } from './own-segments.ts';
+import { isAheadOfDisk, mayHaveUnrecordedSegments, type OwnSegment, recordSegments } from './own-segments.ts';
 import { type CommitThrottle, CopyPace, type PaceOptions } from './pace.ts';
 import { fullBackupStart, pagesToCopy, type ReadStart, resumePositionAfter } from './pages-to-copy.ts';
 import { type ReadOptions, type ReadSegment, readSegment, SEGMENT_LIMITS } from './read-segment.ts';
@@ -182,10 +181,10 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
   await writeChainSettings(target, newCopy, options);
   // If this disk has no record of writing the target's latest segment, the store's history has *forked*, as after a
   // rollback to a snapshot. A file in the target tells restores so. An unknown segment proves no fork in two cases:
-  // - Until the cluster has enabled the protocol version `NULL_FIELDS_SINCE`, release 0.6.0 may have written the
-  //   segment. That release does not record its segments on the disk.
+  // - The disk may have written it without recording it.
   // - The new chain is the weekly full backup (`replacedChainNumber` is set), during which the old chain keeps growing.
-  const mayBeFork = latest && context.upgrade.isEnabled(NULL_FIELDS_SINCE) && options.replacedChainNumber === undefined;
+  const mayBeFork =
+    latest && !mayHaveUnrecordedSegments(context, options.targetName) && options.replacedChainNumber === undefined;
   if (mayBeFork && isAheadOfDisk(store, options.targetName, latest))
     await target.write(forkSidecarName(newCopy), Buffer.from(`${segmentName(latest)}\n`));
   // If a scan in key order could not be resumed, the new chain is read in sequence order. That is slower, but can
@@ -231,9 +230,8 @@ async function addSegments(
     // After a crash, the chain may end with the last uploaded segment, the one being uploaded, or this one. The store
     // records all three, so that it can continue after any of them.
     recentSegments = [...recentSegments.slice(-2), name];
-    const format = backupFormatToWrite((since) => context.upgrade.isEnabled(since));
     const [encodedBytes] = await Promise.all([
-      backup.encode(segment.finish(format)),
+      backup.encode(segment.finish()),
       recordSegments(store, options.targetName, recentSegments),
     ]);
     if (writing) await pace.waitFor(isWriting ? writing : undefined);

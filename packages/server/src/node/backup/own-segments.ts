@@ -1,15 +1,18 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
+import type { NodeContext } from '../store/context.ts';
 
 /*
  * Records which backup files this disk has written. A store's backup in a *target* (a directory or bucket) is a *chain*
  * of *segments* (files), to which each incremental backup appends.
  * A store records its last segments in its own metadata, and continues only a chain that ends with one of them. Its id
  * and sequence would not be enough: a disk that is rolled back to a snapshot can keep its id, and assigns the same
- * sequences to different writes. Release 0.6.0 records no segments, so no chain that it wrote is continued.
+ * sequences to different writes. Releases up to 0.6.0 recorded no segments, so none of their chains is continued.
  */
 
+/** The first protocol version whose nodes recorded their segments: that of release 0.7.0. */
+const FIRST_RECORDING_VERSION = 15;
 const SEGMENTS_ENTRY = 'backup-segments';
 /**
  * Three segments per node: one that the target has, one that is being uploaded, and the next. Two
@@ -64,6 +67,20 @@ export function isAheadOfDisk(store: MetadataReader, target: string, segment: Se
   return (
     !matchOwnSegment(store, segment) &&
     !readRecordedSegments(store).some((one) => one.target === target && one.atMs > segment.atMs)
+  );
+}
+
+/**
+ * Whether this disk may have written the target's segments without recording them: it has recorded none for the target,
+ * and its cluster is older than such records.
+ */
+export function mayHaveUnrecordedSegments(
+  { store, upgrade }: Pick<NodeContext, 'store' | 'upgrade'>,
+  target: string,
+): boolean {
+  return (
+    !upgrade.knowsNoStoreOlderThan(FIRST_RECORDING_VERSION) &&
+    !readRecordedSegments(store).some((one) => one.target === target)
   );
 }
 

@@ -62,8 +62,7 @@ export interface StoreSummary {
 }
 
 /**
- * The summary's key is in the catalog, but names no namespace. Releases that do not know summaries therefore ignore
- * the row, and can still read the segment.
+ * The summary's key is in the catalog, but names no namespace. So it collides with no row of the store.
  */
 export const SUMMARY_KEY = definitionKey('_summary');
 /** A record needs a write id. This one is a placeholder, and names no real store. */

@@ -8,9 +8,9 @@ it('reads segments of every known format, and rejects others', () => {
   const writer = new SegmentWriter();
   writer.add(row);
   for (const format of [FIRST_BACKUP_FORMAT, BACKUP_FORMAT])
-    expect([...decodeSegmentRows(writer.finish(format))]).toEqual([row]);
+    expect([...decodeSegmentRows(writer.finish().with(0, format))]).toEqual([row]);
   for (const format of [FIRST_BACKUP_FORMAT - 1, BACKUP_FORMAT + 1])
-    expect(() => [...decodeSegmentRows(writer.finish(format))]).toThrow(UnknownSegmentFormat);
+    expect(() => [...decodeSegmentRows(writer.finish().with(0, format))]).toThrow(UnknownSegmentFormat);
 });
 
 it('restores no corrupt key under another name', () => {

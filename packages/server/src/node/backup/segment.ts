@@ -53,11 +53,8 @@ export class SegmentWriter {
     this.#writer.blob(encodeSummary(summary));
   }
 
-  /** Returns the segment. The format is passed only at this point, because an upgrade may have finished while the rows were being read. */
-  finish(format = BACKUP_FORMAT): Uint8Array {
-    const bytes = this.#writer.view();
-    bytes[0] = format;
-    return bytes;
+  finish(): Uint8Array {
+    return this.#writer.view();
   }
 }
 

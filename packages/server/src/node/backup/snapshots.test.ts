@@ -161,23 +161,6 @@ it('lets writes go on if a hold is never released', async () => {
   expect(await restored(target)).toEqual({ balances: { a: -5, b: 5 }, warnings: [] });
 });
 
-it('finds the parts of nodes of release 0.7.0 in the target, since these do not tell of them', async () => {
-  const target = await targetAfter(THREE_REGIONS, async (cluster) => {
-    // They take the unknown step for `abandon`, and never send it.
-    cluster.passes = (from, _to, message) => {
-      if (!carries(message, CUT) || message[REQUEST_FIELD.call][CUT_FIELD.step] !== 'stored') return true;
-      Object.assign(message[REQUEST_FIELD.call], { [CUT_FIELD.step]: 'abandon' });
-      return from === 'us-1';
-    };
-    await transfer(cluster, 'us-1', 'a', 'b', 5);
-    await cluster.time.sleep(12_000);
-    const ageAt = async (node: string) => (await cluster.node(node).service.status.health()).backups[0]?.ageSeconds;
-    expect(await ageAt('us-1')).toBeLessThan(4);
-    expect((await ageAt('eu-1')) ?? 12).toBeGreaterThan(10);
-  });
-  expect((await restored(target)).balances).toEqual({ a: -5, b: 5 });
-});
-
 it('makes no cut in a cluster that has had no transaction', async () => {
   let calls = 0;
   await targetAfter(THREE_REGIONS, async (cluster) => {

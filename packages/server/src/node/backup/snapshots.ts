@@ -37,9 +37,6 @@ const ATTEMPTS_MAX = 3;
 /** A scheduled backup reuses a cut that is younger than this fraction of its interval. Below 1 to allow for jitter. */
 const CUT_INTERVAL_FRACTION_MIN = 0.9;
 
-/** The leader's remark if the cut has a majority of every strong key's replicas. Release 0.7.0 reads it. */
-const ENOUGH = 'enough';
-
 /** In `prepare`, a copy catches up if it is more than this many writes behind its store. */
 const WRITES_IN_HOLD_MAX = 500;
 
@@ -155,7 +152,7 @@ export class BackupSnapshots {
       case 'lead':
       case 'lead-now': {
         const members = await this.#lead(from, target, step === 'lead-now');
-        return [members.includes(from), this.#areEnough(members) ? ENOUGH : null];
+        return [members.includes(from), null];
       }
       case 'prepare':
         return this.#prepare(target);
@@ -204,7 +201,6 @@ export class BackupSnapshots {
 
   /**
    * A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too.
-   * `STORED_ACK` tells the peer that this release knows the `stored` step.
    */
   #onStored(from: NodeName, target: string, id: string): CutResult {
     const { peers } = this.#context;

@@ -1,30 +1,22 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { type SegmentName, segmentPrefixFor } from '@meridian/core/protocol/backup-names';
-import { CUT, cutResult } from '@meridian/core/protocol/calls';
-import type { BackupTarget } from '../../ports/backup-target.ts';
-import { sleep } from '../runtime/timing.ts';
+import type { SegmentName } from '@meridian/core/protocol/backup-names';
+import { CUT, type CutCall, cutResult } from '@meridian/core/protocol/calls';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
-import { listBackup } from './listing.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'lifecycle'>;
+type Dependencies = ClusterView & Pick<NodeContext, 'calls'>;
 
 // A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). Each store uploads its own *part*
 // of a cut to the *target* (a directory or bucket), and then reports that to the other stores, in a `CUT` call with the
 // step `stored`.
 
-/** The text in the response to the `stored` step. Release 0.7.0 does not know that step, and responds without text. */
+/** The text in the response to the `stored` step. Without it, 0.11.0 searches the target for the responder's part. */
 export const STORED_ACK = 'noted';
-/**
- * The prefix of the cut's id in that step. Release 0.7.0 treats an unknown step as `abandon`, which cancels its part in
- * the cut with the given id. With the prefix, the id matches no cut.
- */
+/** Precedes the cut's id in that step. */
 const ID_PREFIX = '+';
 /** How many recent cuts are remembered. */
 const CUTS_MAX = 16;
 const CALL_MS = 1_000;
-/** How many times the target is searched for the part of a store whose node runs release 0.7.0, and the interval between searches. */
-const [SEARCHES_MAX, SEARCH_PAUSE_MS] = [5, 2_000];
 /** A cut's id starts with its timestamp. */
 const TIME_DIGITS = 13;
 
@@ -76,13 +68,13 @@ export class StoredCuts {
    * If the given segment (the last uploaded backup file) ends at a cut, records this store's part and notifies the
    * peers. Call it after the upload, and again periodically, because messages can be lost.
    */
-  onSegmentUploaded({ cut, atMs }: SegmentName, target: BackupTarget): void {
+  onSegmentUploaded({ cut, atMs }: SegmentName): void {
     const isNew = cut !== this.#lastUploadedCutId;
     if (cut === undefined || (!isNew && (this.isNotifying || this.#cuts.get(cut)?.isUsable))) return;
     this.#lastUploadedCutId = cut;
     this.#add(cut, this.#context.self.store, atMs);
     this.#runningNotifications += 1;
-    void this.#notifyPeers(cut, target).finally(() => {
+    void this.#notifyPeers(cut).finally(() => {
       this.#runningNotifications -= 1;
     });
   }
@@ -113,37 +105,16 @@ export class StoredCuts {
     return cut;
   }
 
-  async #notifyPeers(id: string, target: BackupTarget): Promise<void> {
-    const { peers, calls, clock, lifecycle } = this.#context;
+  async #notifyPeers(id: string): Promise<void> {
+    const { peers, calls } = this.#context;
     const live = [...peers.all()].filter((peer) => peers.isLive(peer) && !peers.isRetired(peer));
-    // Nodes of release 0.7.0 do not report their parts, so their directories in the target are searched instead.
-    const oldReleaseDirectories = new Map<StoreName, string>();
-    const ask = async ({ node, storeName, storeId }: (typeof live)[number]): Promise<void> => {
-      // `'cut'` is the request id that appears in the logs.
-      const [peerHasUploaded, text] = await calls.call(
-        node,
-        'cut',
-        CALL_MS,
-        [CUT, 'stored', this.#targetName, ID_PREFIX + id],
-        cutResult,
-      );
-      if (peerHasUploaded) this.#add(id, storeName);
-      if (text !== STORED_ACK && storeId) oldReleaseDirectories.set(storeName, segmentPrefixFor(storeId));
-    };
-    const search = async ([store, directory]: readonly [StoreName, string]): Promise<void> => {
-      const { segments } = await listBackup(target, directory);
-      for (const { cut } of segments) if (cut && this.#cuts.has(cut)) this.#add(cut, store);
-    };
-    await Promise.allSettled(live.map(ask));
-    const isStillNeeded = (): boolean =>
-      id === this.#lastUploadedCutId && !this.#cuts.get(id)?.isUsable && !lifecycle.isStopping;
-    for (
-      let searchesLeft = oldReleaseDirectories.size > 0 ? SEARCHES_MAX : 0;
-      searchesLeft > 0 && isStillNeeded();
-      searchesLeft--
-    ) {
-      if (searchesLeft < SEARCHES_MAX) await sleep(clock, SEARCH_PAUSE_MS);
-      await Promise.allSettled([...oldReleaseDirectories].map(search));
-    }
+    const call: CutCall = [CUT, 'stored', this.#targetName, ID_PREFIX + id];
+    await Promise.allSettled(
+      live.map(async ({ node, storeName }) => {
+        // `'cut'` is the request id that appears in the logs.
+        const [peerHasUploaded] = await calls.call(node, 'cut', CALL_MS, call, cutResult);
+        if (peerHasUploaded) this.#add(id, storeName);
+      }),
+    );
   }
 }

@@ -15,7 +15,7 @@ import { type BackupTarget, BackupTargetError } from '../../ports/backup-target.
  * A rollback to a snapshot also creates a branch. So B and C are a *conflict* only if one of the two processes was
  * still running and saw the other's entry appear. It then adds a *report*: an entry that names the other as its
  * `rival`. An operator resolves the conflict with an *exclusion*: an object that says which branch a restore must
- * ignore and which it keeps. Release 0.9.0 ignores exclusions.
+ * ignore and which it keeps.
  */
 
 const WRITERS_PREFIX = 'writers/';
@@ -56,7 +56,7 @@ const conflictKey = (conflict: Conflict): string =>
     .sort()
     .join();
 
-/** A `catch` handler that ignores a denied request. Credentials created for releases up to 0.8.0 may not cover the log. */
+/** A `catch` handler that ignores a denied request. A bucket's credentials may not cover the log. */
 export function ignoreAccessDenied(error: unknown): undefined {
   if (error instanceof BackupTargetError && error.problem === 'DENIED') return undefined;
   throw error;

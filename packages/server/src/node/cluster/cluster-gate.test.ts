@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { HELLO, type Message, ORIGIN, PING, PONG } from '@meridian/core/protocol/messages';
-import { CLUSTER_ID_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { type Message, ORIGIN, PING, PONG } from '@meridian/core/protocol/messages';
+import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { expect, it, vi } from 'vitest';
 import type { TransportHandler } from '../../ports/transport.ts';
 import { stub } from '../store/context.testing.ts';
@@ -25,13 +25,12 @@ it.each([
   expect(onUp.mock.calls).toEqual([[PEER, PROTOCOL_VERSION]]);
 });
 
-const OLD_VERSION = CLUSTER_ID_SINCE - 1;
 const DATA = [PONG, 1] as Message;
 const origin = (wantsReply = false) => stub<Message>([ORIGIN, null, 'shop', [], false, ['eu.1'], wantsReply]);
 const heartbeat = (kind: number = PING) => [kind, 0, 'eu.2', 0, true, [['ap.1', 1]], 0, false] as unknown as Message;
 
 /** A gate with one connection. The peer gets the `verdict` once its origin is known. */
-function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = true, hasNameMismatch = false } = {}) {
+function connect({ verdict = 'same', isStarted = true, hasNameMismatch = false } = {}) {
   const [start, send, isUp] = [vi.fn(), vi.fn().mockReturnValue(true), vi.fn(() => true)];
   const [recordPeerOrigin, onRejected, update] = [vi.fn(), vi.fn(), vi.fn(() => false)];
   const node = { onUp: vi.fn(), onDown: vi.fn(), onMessage: vi.fn(), onPartialMessage: vi.fn(), onRejected: vi.fn() };
@@ -44,13 +43,12 @@ function connect({ verdict = 'same', version = PROTOCOL_VERSION, isStarted = tru
       recordPeerOrigin,
       onRejected,
       forget: () => {},
-      originOfOlderRelease: (storeIds) => ({ storeIds }),
       verdictOn: () => (recordPeerOrigin.mock.calls.length > 0 ? verdict : undefined),
     }),
   );
   void (isStarted ? gate.start(node) : gate.listen());
   const wire: TransportHandler = start.mock.lastCall?.[0];
-  wire.onUp(PEER, version);
+  wire.onUp(PEER, PROTOCOL_VERSION);
   const receive = (...messages: Message[]) => {
     for (const message of messages) wire.onMessage(PEER, message);
   };
@@ -120,19 +118,8 @@ it.each([true, false])('reports a rejected connection once, whether or not the n
   expect([node.onRejected.mock.calls.length, onRejected.mock.calls.length]).toEqual(isStarted ? [1, 0] : [0, 1]);
 });
 
-it('admits a peer of an older release at once, and sends it no origin', () => {
-  const { node, send, receive } = connect({ version: OLD_VERSION });
-  receive(DATA);
-  expect([node.onMessage.mock.calls, send.mock.calls]).toEqual([[[PEER, DATA]], []]);
-});
-
-it.each([
-  ['the hello of an older release', OLD_VERSION, heartbeat(HELLO), true],
-  ['the ping of an older release', OLD_VERSION, heartbeat(), true],
-  ['no other message of an older release', OLD_VERSION, DATA, false],
-  ['no ping of a release that sends origins', PROTOCOL_VERSION, heartbeat(), false],
-])('a store with another cluster name judges a peer by %s', (_name, version, message, isJudged) => {
-  const { meet, receive } = connect({ version, hasNameMismatch: true });
-  receive(message);
-  expect(meet.mock.calls).toEqual(isJudged ? [[PEER, { storeIds: ['eu.2', 'ap.1'] }]] : []);
+it('a store with another cluster name judges no peer by its ping', () => {
+  const { meet, receive } = connect({ hasNameMismatch: true });
+  receive(heartbeat());
+  expect(meet).not.toHaveBeenCalled();
 });

@@ -1,8 +1,7 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { HELLO, type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
-import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
+import { type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership } from './membership.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
@@ -117,11 +116,7 @@ export class ClusterGate extends WrappedTransport {
     this.#versions.set(node, version);
     this.#unadmitted.set(node, { bufferedMessages: [], isUp });
     this.#sendOrigin(node, false);
-    if (!isUp) return;
-    this.#handler?.onUp(node, version);
-    // A peer with a protocol older than `CLUSTER_ID_SINCE` sends no ORIGIN. Assume an origin for it, with the name in
-    // the cluster file and no store ids.
-    if (version < CLUSTER_ID_SINCE) this.#onOrigin(node, this.#membership.originOfOlderRelease([]));
+    if (isUp) this.#handler?.onUp(node, version);
   }
 
   #onMessage(from: NodeName, message: Message): void {
@@ -145,11 +140,6 @@ export class ClusterGate extends WrappedTransport {
         storeId: message[PING_FIELD.storeId],
         reachesStore: message[PING_FIELD.isServing],
       });
-    if (this.#supportsOrigin(from) || (message[KIND] !== HELLO && message[KIND] !== PING)) return;
-    // The peer is too old to send an ORIGIN, so take the store ids that it knows from its hello (the handshake) or
-    // ping. Both messages have these fields at the same positions.
-    const [storeId, claims] = [message[PING_FIELD.storeId], message[PING_FIELD.claims]];
-    this.#onOrigin(from, this.#membership.originOfOlderRelease([storeId, ...claims.map(([id]) => id)]));
   }
 
   #onOrigin(node: NodeName, origin: StoreOrigin): void {
@@ -184,12 +174,7 @@ export class ClusterGate extends WrappedTransport {
     if (wasUp) this.#handler?.onDown(node, 'the stores belong to different clusters');
   }
 
-  #supportsOrigin(node: NodeName): boolean {
-    return (this.#versions.get(node) ?? 0) >= CLUSTER_ID_SINCE;
-  }
-
   #sendOrigin(node: NodeName, wantsReply: boolean): void {
-    if (!this.#supportsOrigin(node)) return;
     const { id, name, formerNames, isBlank, storeIds } = this.#membership.origin;
     this.inner.send(node, [ORIGIN, id, name, formerNames, isBlank, storeIds, wantsReply]);
   }

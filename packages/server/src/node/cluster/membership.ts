@@ -1,4 +1,4 @@
-import type { NodeName, StoreId } from '@meridian/core/base/ids';
+import type { NodeName } from '@meridian/core/base/ids';
 import {
   type ClusterIdentity,
   clusterText,
@@ -34,8 +34,7 @@ import type { Rejections } from './rejections.ts';
  */
 const FOREIGN_USE_MS = 300_000;
 /**
- * The metadata entry with the name of the store's cluster. Stores of release 0.2.0 lack it, and
- * releases before 0.9.0 overwrite it at each start.
+ * The metadata entry with the name of the store's cluster. Stores of release 0.2.0 lack it.
  */
 export const CLUSTER_ENTRY = 'cluster';
 const FORMER_NAMES_ENTRY = 'former-cluster-names';
@@ -151,11 +150,6 @@ export class Membership {
       // The keys of `positions` are the ids of the stores from which this store has replicated.
       storeIds: [store.id, ...store.positions.keys()].slice(0, ORIGIN_IDS_MAX),
     };
-  }
-
-  /** A node of an older release sends no origin, but has stored the name that is in its cluster file. */
-  originOfOlderRelease(storeIds: readonly StoreId[]): StoreOrigin {
-    return { id: null, name: this.#dependencies.nameInFile, formerNames: [], isBlank: false, storeIds };
   }
 
   /** Records and evaluates the origin that a peer has sent. */

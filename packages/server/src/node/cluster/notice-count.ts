@@ -13,9 +13,8 @@ export class NoticeCount {
   #peerSentCount = 0;
   #gapAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Call this for each notice, with the number that it carries. Nodes of earlier releases send no number. */
-  onNotice(number: number | undefined, nowMs: number): void {
-    if (number === undefined) return;
+  /** Call this for each notice, with the number that it carries. */
+  onNotice(number: number, nowMs: number): void {
     this.onCount(number - 1, nowMs);
     this.#peerSentCount = Math.max(this.#peerSentCount, number);
   }

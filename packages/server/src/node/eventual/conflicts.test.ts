@@ -219,7 +219,7 @@ it('writes, imports and backs up causal metadata before the upgrade is finished 
           await codeOf(service.recordImport.importRecords([imported], optionsOf())),
         ];
       };
-      expect(await observed()).toEqual([true, 3, 'no error']);
+      expect(await observed()).toEqual([true, 5, 'no error']);
     },
     (cluster) => {
       cluster.member('us-1').protocol = PROTOCOL_VERSION_MIN;

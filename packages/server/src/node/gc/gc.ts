@@ -150,7 +150,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     },
     calls: {
       [TOMBSTONES]: (call) => removalProtocol.handleRemovalRequest(call),
-      [REMOVED]: (call, from) => handleRemovedCall(context, call, peers.get(from)?.protocol),
+      [REMOVED]: (call) => handleRemovedCall(context, call),
     },
     tasks: { claimReports: reports, expiryPromises: promises.job, removal: collector.job, erasure: erasure.job },
   };

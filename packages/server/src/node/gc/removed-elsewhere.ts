@@ -34,9 +34,8 @@ import {
   type RemovedCall,
   type RemovedResult,
   removalSummary,
-  scopedRemovedResult,
+  removedResult,
 } from '@meridian/core/protocol/calls';
-import { REMOVAL_SCOPES_SINCE } from '@meridian/core/protocol/protocol';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR, join, meet, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeScope, encodeScope, mergeRemovedWrites } from '@meridian/core/replication/removed-writes';
@@ -71,7 +70,6 @@ const TIMEOUT_MS = 10_000;
 export async function handleRemovedCall(
   context: Pick<Dependencies, 'localStore' | 'store'>,
   [, namespaces]: RemovedCall,
-  protocol = 0,
 ): Promise<RemovedResult> {
   const { store, localStore } = context;
   await store.shared?.refresh();
@@ -81,7 +79,7 @@ export async function handleRemovedCall(
     // records had that id, so that new records in other partitions can omit the id.
     const { seen = EMPTY_VECTOR, scope } = localStore.removalSummaryOf(id) ?? {};
     const summary = [[round, version], vectorToWire(seen)] as const;
-    return scope && protocol >= REMOVAL_SCOPES_SINCE ? ([...summary, encodeScope(scope)] as const) : summary;
+    return scope ? ([...summary, encodeScope(scope)] as const) : summary;
   });
   return [store.id, removed];
 }
@@ -155,7 +153,7 @@ export async function adoptPeerRemovalSummaries(
   const call: RemovedCall = [REMOVED, ids];
   // 'fill' is the request id of a bootstrap's calls.
   const responses = await Promise.all(
-    nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, scopedRemovedResult)),
+    nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)),
   );
   if (unreachable.length === 0 && context.oldCopies.isCopyingForOfflineChange) {
     const ofPeers = responses.flatMap(([, removed]) => removed.map(([, seen]) => vectorFromWire(seen)));
@@ -323,7 +321,7 @@ async function filterBelowPeerFloors(
   let remainingRows = rows;
   for (const name of new Set(rows.flatMap(({ key }) => [...(absentFrom.get(key) ?? [])]))) {
     const { node } = peers.bestNodeOfStore(name) as Peer;
-    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], scopedRemovedResult);
+    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], removedResult);
     const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
     const isAboveFloor = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
     remainingRows = remainingRows.filter((row) => !(absentFrom.get(row.key)?.has(name) && isAboveFloor(row)));

@@ -37,7 +37,7 @@ type Dependencies = Pick<
   | ('store' | 'localStore' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
-  | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'calls')
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
   // The process.
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
 >;

@@ -5,11 +5,11 @@ import { SettledWrites } from './settled-writes.ts';
 
 const vector = (entries: Record<string, number>) => new Map(Object.entries(entries)) as never;
 const SESSION = { 'us.1': 5, 'eu.1': 5 };
-const USUAL = { isShared: false, isPeerShared: false, isUpgraded: true, hasSeveral: true, apHas: 5, deliveredTo: 0 };
+const USUAL = { isShared: false, isPeerShared: false, hasSeveral: true, apHas: 5, deliveredTo: 0 };
 
 /** What a value stores of `SESSION` at each of these times. Only the store ap may lack the writes of eu. */
 function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) {
-  const { deliveredTo, isShared, isPeerShared, isUpgraded, hasSeveral, apHas } = { ...USUAL, ...situation };
+  const { deliveredTo, isShared, isPeerShared, hasSeveral, apHas } = { ...USUAL, ...situation };
   const eu = { storeId: 'eu.1', sequence: 5, claims: vector({ 'us.1': 5 }), isStoreShared: isPeerShared, deliveredTo };
   const ap = { storeId: 'ap.1', sequence: 1, deliveredTo: 0, claims: vector({ 'us.1': 5, 'eu.1': apHas }) };
   const clock = manualClock();
@@ -20,7 +20,6 @@ function storedAt(timesMs: readonly number[], situation: Partial<typeof USUAL>) 
       catalog: { hasRegionOfSeveralStores: hasSeveral },
       peers: { all: () => [eu, ap] as never, otherStores: () => Object.entries({ eu: [eu], ap: [ap] }) as never },
       store: isShared ? { shared: {} } : {},
-      upgrade: { isEnabled: () => isUpgraded },
     }),
     () => 0 as never,
   );
@@ -35,7 +34,6 @@ describe('a value stores of its session', () => {
     ['only a mark if all stores have its writes', {}, { [SETTLED]: 1 }],
     ['the writes that a store lacks', { apHas: 4 }, { 'eu.1': 5, [SETTLED]: 1 }],
     ['no writes that their store has delivered', { apHas: 4, deliveredTo: 5 }, { [SETTLED]: 1 }],
-    ['everything until the upgrade is finished', { isUpgraded: false }, SESSION],
     ['everything with one store per region', { hasSeveral: false }, SESSION],
   ])('%s', (_name, situation, expected) => {
     expect(storedAt([0], situation)).toEqual([expected]);

@@ -7,14 +7,13 @@
 // started that its disk was not rolled back. See docs/internals/replication.md.
 
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { SETTLED_SESSIONS_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR, join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type SessionToken, withoutSettled } from '@meridian/core/replication/quorums/session';
 import type { Peer } from '../cluster/peer.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'appliedSequences' | 'catalog' | 'clock' | 'peers' | 'store'>;
 
 /**
  * The cache of a shared store (one database used by several nodes) can return a replaced record for two seconds
@@ -49,12 +48,11 @@ export class SettledWrites {
    * The token to store with a value: the writer's session token, with the marker in place of its settled writes.
    * The marker has a cost. A node that restarts while it is cut off from the other stores cannot get its disk
    * confirmed, and so cannot serve sessions that have the marker. So the token is stored whole if each region has one
-   * store, which keeps tokens short anyway. It is also stored whole until all nodes understand the marker.
+   * store, which keeps tokens short anyway.
    */
   sessionToStore(session: SessionToken): SessionToken {
-    const { catalog, clock, upgrade } = this.#context;
-    if (session.size === 0 || !catalog.hasRegionOfSeveralStores || !upgrade.isEnabled(SETTLED_SESSIONS_SINCE))
-      return session;
+    const { catalog, clock } = this.#context;
+    if (session.size === 0 || !catalog.hasRegionOfSeveralStores) return session;
     const nowMs = clock.monotonicMs();
     // Peers report their progress in pings, so refreshing more often would gain little.
     if (nowMs - this.#checkedAtMs >= PING_MS) this.#refresh(nowMs);

@@ -169,7 +169,7 @@ it.each([
   async (kind, given: { isRefused?: boolean; writeId?: object }, code) => {
     const verdict = { kind, writer: null, version: 1, seen: EMPTY_VECTOR };
     const keyValues = new StrongKeyValues(
-      stub({ clusterClock: manualClock(), upgrade: { isEnabled: () => true }, hashes: { text: () => 1n } }),
+      stub({ clusterClock: manualClock(), hashes: { text: () => 1n } }),
       stub({ changes: { change: async () => ({ verdict, served: {} }) } }),
       stub({}),
     );

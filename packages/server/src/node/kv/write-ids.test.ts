@@ -6,16 +6,15 @@ import type { NodeContext } from '../store/context.ts';
 import { buildClientWrite, checkTicket, issueTicket } from './write-ids.ts';
 
 const STRONG = stub<Namespace>({ id: 'n.1', mode: 'strong' });
-const nodeAt = (nowMs: number, isUpgraded = true) =>
+const nodeAt = (nowMs: number) =>
   stub<NodeContext>({
     clusterClock: manualClock(nowMs),
-    upgrade: { isEnabled: () => isUpgraded },
     hashes: { text: () => 1n },
   });
 
-it('issues tickets only for strong namespaces, and only once the upgrade is finished', () => {
+it('issues tickets only for strong namespaces', () => {
   expect(issueTicket(nodeAt(0), { ...STRONG, mode: 'eventual' })).toBeUndefined();
-  expect(issueTicket(nodeAt(0, false), STRONG)).toBeUndefined();
+  expect(issueTicket(nodeAt(0), STRONG)).toBeDefined();
 });
 
 it.each([
@@ -31,12 +30,11 @@ it.each([
 });
 
 it.each([
-  ['a write with an id', true, {}, true],
-  ['a write without one', false, { writeId: undefined }, true],
-  ['a write of a batch', false, { batchOffset: 0 }, true],
-  ['a write with an idempotency key', false, { conditions: { idempotencyKey: 'i' } }, true],
-  ['a write during an upgrade', false, {}, false],
-])('a strong key remembers the id of %s: %s', (_name, expected, given, isUpgraded) => {
+  ['a write with an id', true, {}],
+  ['a write without one', false, { writeId: undefined }],
+  ['a write of a batch', false, { batchOffset: 0 }],
+  ['a write with an idempotency key', false, { conditions: { idempotencyKey: 'i' } }],
+])('a strong key remembers the id of %s: %s', (_name, expected, given) => {
   const options = stub<RequestOptions>({ writeId: { client: 'c', lane: 0 }, ...given });
-  expect(buildClientWrite(nodeAt(0, isUpgraded), options) !== undefined).toBe(expected);
+  expect(buildClientWrite(nodeAt(0), options) !== undefined).toBe(expected);
 });

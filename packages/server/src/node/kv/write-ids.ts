@@ -8,11 +8,10 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { type Ticket, WRITE_ID_PARAMETER } from '@meridian/core/base/write-id';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { type ClientWrite, WRITE_AGE_MS_MAX } from '@meridian/core/consensus/paxos/client-writes';
-import { RETRYABLE_WRITES_SINCE } from '@meridian/core/protocol/protocol';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'clusterClock'>;
 
 /**
  * A register applies a write only until `WRITE_AGE_MS_MAX` after its first attempt. A ticket may use up half of that
@@ -22,9 +21,9 @@ const TICKET_AGE_MS_MAX = WRITE_AGE_MS_MAX / 2;
 /** How far in the future a ticket may be. Node clocks agree within about a second, and a client's clock drifts. */
 const TICKET_AHEAD_MS_MAX = 5_000;
 
-/** Issues a ticket. Returns `undefined` if some node would not recognize a retry in this namespace. */
-export function issueTicket({ clusterClock, upgrade }: Dependencies, namespace: Namespace): Ticket | undefined {
-  if (namespace.mode !== 'strong' || !upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
+/** Issues a ticket. Returns `undefined` in an eventual namespace, where no register recognizes a retry. */
+export function issueTicket({ clusterClock }: Dependencies, namespace: Namespace): Ticket | undefined {
+  if (namespace.mode !== 'strong') return undefined;
   // The end of the id changes if the namespace is replaced. `versionBase`, the lower bound on new versions of its keys,
   // is raised by a restore, and when an operator accepts a data loss.
   const { id, versionBase = 0 } = namespace;
@@ -52,11 +51,10 @@ export function outdatedWriteIdError(): MeridianError {
  * `batchOffset`), or for a write with an idempotency key, which is recognized by that key.
  */
 export function buildClientWrite(
-  { clusterClock, hashes, upgrade }: Dependencies & Pick<NodeContext, 'hashes'>,
+  { clusterClock, hashes }: Dependencies & Pick<NodeContext, 'hashes'>,
   { writeId, batchOffset, conditions }: RequestOptions,
 ): ClientWrite | undefined {
   if (!writeId || batchOffset !== undefined || conditions?.idempotencyKey !== undefined) return undefined;
-  if (!upgrade.isEnabled(RETRYABLE_WRITES_SINCE)) return undefined;
   const { client, lane, sequence, nonce, ticket, isRetry } = writeId;
   return {
     // A client's concurrent writes to one key each use a different slot (`lane`). The register stores a hash of the

@@ -1,6 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { NULL_FIELDS_SINCE } from '@meridian/core/protocol/protocol';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -29,10 +28,7 @@ import type { StrongTransactions } from './strong-transactions.ts';
 import type { Tokens } from './tokens.ts';
 import { checkTicket } from './write-ids.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'upgrade' | 'sleeps'
->;
+type Dependencies = Pick<NodeContext, 'bootstrap' | 'catalog' | 'clock' | 'clusterClock' | 'peers' | 'sleeps'>;
 
 export interface WriteCollaborators {
   readonly throttle: Gc['throttle'];
@@ -85,7 +81,7 @@ export class Writes {
    * @throws Conflict if a check fails, and any other failure of a commit that is atomic or has checks
    */
   async commit(name: string, commit: ClientCommit, options: RequestOptions): Promise<CommitResult> {
-    const { catalog, clock, upgrade } = this.#context;
+    const { catalog, clock } = this.#context;
     const { throttle, catalogMonitor, namespaces, tokens, preparer, recordWrites, operationRecords } =
       this.#collaborators;
     // A step ignores the requested consistency level. In an eventual namespace it is atomic only within the one store
@@ -99,8 +95,6 @@ export class Writes {
       const namespace = catalog.get(name) ?? (await namespaces.find(name, request));
       // A ticket is issued by a node, and limits for how long the client may retry this write (`kv/write-ids.ts`).
       if (request.writeId?.ticket) checkTicket(this.#context, namespace, request.writeId.ticket);
-      if (!upgrade.isEnabled(NULL_FIELDS_SINCE) && commit.operations.some(needsNullFields))
-        await upgrade.ensureEnabled(NULL_FIELDS_SINCE, 'The merge option "removeWith" can only be used', request);
       // While garbage collection of a strong namespace is behind, writes that may create keys in it are throttled.
       const throttledIndexes = throttle.isThrottling(namespace.id)
         ? throttle.indexesToThrottle(namespace.id, classifyKeyEffects(commit, request, namespace, clock))
@@ -231,15 +225,6 @@ export class Writes {
       counter: outcome.counter,
     };
   }
-}
-
-/**
- * In a merge patch, `null` normally removes a field. The option `removeWith` names a string that does so instead, which
- * lets a field hold `null`. Nodes before protocol version `NULL_FIELDS_SINCE` do not support that.
- */
-function needsNullFields({ action }: CommitOperation): boolean {
-  if (typeof action === 'string' || action.kind !== 'edit') return false;
-  return action.edit.kind === 'merge' && action.edit.removeWith !== undefined;
 }
 
 function isWrite(one: Outcome<PreparedWrite>): one is PreparedWrite {

@@ -4,7 +4,6 @@ import { clusterIdJob } from './cluster-id.ts';
 
 const READY = {
   id: null as string | null,
-  isUpgraded: true,
   hasLayout: true,
   isBootstrapped: true,
   isUnanimous: true,
@@ -16,7 +15,6 @@ const READY = {
 it.each<[string, Partial<typeof READY>, unknown[]]>([
   ['proposes an id', {}, ['z']],
   ['proposes none if it has one', { id: 'x' }, []],
-  ['waits for the upgrade to finish', { isUpgraded: false }, []],
   ['waits for an agreed layout', { hasLayout: false }, []],
   ['waits for its bootstrap', { isBootstrapped: false }, []],
   ['waits until all stores have reported that they have none', { isUnanimous: false }, []],
@@ -25,7 +23,7 @@ it.each<[string, Partial<typeof READY>, unknown[]]>([
   ['keeps an id that was agreed meanwhile', { agreed: { clusterId: 'x' } }, [undefined]],
   ['creates no layout for the id', { agreed: undefined }, [undefined]],
 ])('a node %s', (_name, given, expected) => {
-  const { id, isUpgraded, hasLayout, isBootstrapped, isUnanimous, peer, isPeerLive, agreed } = { ...READY, ...given };
+  const { id, hasLayout, isBootstrapped, isUnanimous, peer, isPeerLive, agreed } = { ...READY, ...given };
   const proposed: unknown[] = [];
   const job = clusterIdJob(
     stub({
@@ -35,7 +33,6 @@ it.each<[string, Partial<typeof READY>, unknown[]]>([
       store: {},
       hashes: { text: () => 35n },
       membership: { id, isUnanimous },
-      upgrade: { isEnabled: () => isUpgraded },
       catalog: { layout: { latest: hasLayout ? {} : undefined } },
       bootstrap: { isBootstrapped: () => isBootstrapped },
       peers: { all: () => [{ node: peer }] as never, isLive: () => isPeerLive },

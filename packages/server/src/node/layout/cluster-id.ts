@@ -1,4 +1,3 @@
-import { CLUSTER_ID_SINCE } from '@meridian/core/protocol/protocol';
 import { Job } from '../runtime/job.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -6,7 +5,7 @@ import type { LayoutAgreement } from './layout-agreement.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'hashes' | 'log' | 'membership' | 'peers' | 'self' | 'store' | 'upgrade'
+  'bootstrap' | 'catalog' | 'clock' | 'hashes' | 'log' | 'membership' | 'peers' | 'self' | 'store'
 >;
 
 const REQUEST_OPTIONS: RequestOptions = { requestId: 'cluster-id', level: 'strong', timeoutMs: 5_000 };
@@ -17,12 +16,11 @@ const REQUEST_OPTIONS: RequestOptions = { requestId: 'cluster-id', level: 'stron
  * would choose a second id, and reject the rest of its cluster.
  */
 export function clusterIdJob(context: Dependencies, agreement: LayoutAgreement): Job {
-  const { bootstrap, catalog, hashes, membership, peers, self, store, upgrade } = context;
+  const { bootstrap, catalog, hashes, membership, peers, self, store } = context;
   return new Job(context, {
     name: 'cluster-id',
     isDue: () =>
       membership.id === null &&
-      upgrade.isEnabled(CLUSTER_ID_SINCE) &&
       catalog.layout.latest !== undefined &&
       bootstrap.isBootstrapped() &&
       // Every store that is not retired is connected, and belongs to this cluster.

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'log' | 'losses' | 'peers' | '
 /**
  * An operator declared a disk lost, which fenced it, and now wants to use that disk again. That is allowed if the
  * cluster has only one store, as no other store then holds data that contradicts the disk. The fence applies to the
- * store's id, so a new id lifts it, even for nodes of earlier releases and for stores that join later.
+ * store's id, so a new id lifts it, even for stores that join later.
  * @throws LAYOUT_CONFLICT, STORE_UNAVAILABLE, STORE_FULL
  */
 export async function reinstateOnlyStore(context: Dependencies, rollback: Loss): Promise<void> {

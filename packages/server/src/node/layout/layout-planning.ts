@@ -77,7 +77,7 @@ export async function planChange(
       !hasReplicas(namespace.placement, after.layout.regions),
   );
   const incompleteStores = storesLackingRows(context).filter((store) => !isLost(store));
-  const withVoters = await chooseVoters(context, [before.layout.regions, next.regions], options.voting, options);
+  const withVoters = chooseVoters(context, [before.layout.regions, next.regions], options.voting);
   return {
     version,
     measuredAt: self.store,

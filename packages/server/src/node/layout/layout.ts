@@ -69,7 +69,7 @@ type Dependencies = Pick<
       | 'storeChunks'
     )
   // The cluster.
-  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership' | 'upgrade')
+  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership')
   // The process.
   | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log' | 'emptyStart' | 'status')
 >;

@@ -4,26 +4,22 @@ import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import { type Voting, voterNamesOf, withVoters } from '@meridian/core/cluster/placement/voters';
-import { VOTERS_SINCE } from '@meridian/core/protocol/protocol';
 import type { PlannedVoters } from '../service/layout.ts';
-import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-export type VoterContext = Pick<NodeContext, 'catalog' | 'upgrade'>;
+export type VoterContext = Pick<NodeContext, 'catalog'>;
 
 /**
  * Returns the regions `after` with their voters.
- * @throws UPGRADE_NOT_READY; LAYOUT_CONFLICT if the voters could not form a quorum
+ * @throws LAYOUT_CONFLICT if the voters could not form a quorum
  */
-export async function chooseVoters<Region extends PlacedRegion>(
-  { catalog, upgrade }: VoterContext,
+export function chooseVoters<Region extends PlacedRegion>(
+  { catalog }: VoterContext,
   [before, after]: readonly [readonly PlacedRegion[], readonly Region[]],
   voting: Voting | undefined,
-  options: RequestOptions,
-): Promise<readonly Region[]> {
-  if (voting === 'balanced') await upgrade.ensureEnabled(VOTERS_SINCE, 'Voters can be balanced', options);
+): readonly Region[] {
   const retired = catalog.layout.absentRetiredStores().map(({ store }) => store);
-  const regions = withVoters(before, after, retired, upgrade.isEnabled(VOTERS_SINCE) ? voting : 'all');
+  const regions = withVoters(before, after, retired, voting);
   const voters = voterNamesOf(regions);
   const absent = voters.filter((name) => retired.includes(name));
   // A change does not wait for retired stores, so it would reach a phase that can be neither finished nor cancelled.

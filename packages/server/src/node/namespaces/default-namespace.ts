@@ -3,7 +3,7 @@ import { DEFAULT_DEFINITION, type Definition } from '@meridian/core/cluster/defi
 import { defaultPlacement } from '@meridian/core/cluster/placement/default-placement';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { NEW_DEFAULTS_SINCE, ONE_COPY_PER_MACHINE_SINCE } from '@meridian/core/protocol/protocol';
+import { NEW_DEFAULTS_SINCE } from '@meridian/core/protocol/protocol';
 import { Job } from '../runtime/job.ts';
 import { pollUntil } from '../runtime/timing.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -48,14 +48,13 @@ export class DefaultNamespace {
 
   /**
    * The placement for a new namespace that specifies none. It becomes part of the agreed definition, so
-   * nodes of all releases place the keys identically. `all` means one replica per region.
+   * all nodes place the keys identically. `all` means one replica per region.
    */
   get placementForNewNamespace(): Placement {
     if (!this.#usesNewDefaults) return 'all';
-    const { catalog, placement, upgrade } = this.#context;
+    const { catalog, placement } = this.#context;
     const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
-    // At most one replica per machine, unless a store shows that the cluster predates that rule. Then one per store.
-    return defaultPlacement(regions, upgrade.knowsNoStoreOlderThan(ONE_COPY_PER_MACHINE_SINCE) ? 'machine' : 'store');
+    return defaultPlacement(regions);
   }
 
   /**

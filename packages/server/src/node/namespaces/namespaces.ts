@@ -21,13 +21,9 @@ import type { NodeContext } from '../store/context.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceExistsError, namespaceNotFound } from './namespace-errors.ts';
-import { ensureAllNodesSupport } from './new-settings.ts';
 import { ensureLocalReadRegionsExist, ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
->;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
 
 /** How many definition reads a node starts per turn of the event loop. This many take a few milliseconds. */
 const READS_PER_TURN = 64;
@@ -170,7 +166,7 @@ export class Namespaces implements NamespaceService {
   }
 
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
-    await this.#check(name, settings, options);
+    this.#check(name, settings);
     if (name === DEFAULT_NAMESPACE) throw namespaceExistsError(name);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExistsError(name);
@@ -186,7 +182,7 @@ export class Namespaces implements NamespaceService {
     options: RequestOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
     const { catalog } = this.#context;
-    await this.#check(name, change, options);
+    this.#check(name, change);
     // The cluster must agree on the initial definition of `default` before that definition can be changed.
     if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
     if (change.placement !== undefined) await this.#movePlacement(name, change, options);
@@ -201,13 +197,12 @@ export class Namespaces implements NamespaceService {
     return { namespace: catalog.withEffectivePlacement(namespaceFromDefinition(name, definition)), isNew };
   }
 
-  async #check(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
+  #check(name: string, change: NamespaceChange): void {
     if (!isNamespaceName(name)) throw invalidNameError(name);
     if (change.placement !== undefined) ensureValidPlacement(change.placement, this.#context);
     checkSettings(change);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureLocalReadRegionsExist(change.localReads, this.#context);
-    await ensureAllNodesSupport(change, this.#context, options);
   }
 
   /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */

@@ -85,9 +85,7 @@ export class Disputes {
   async #clear(peer: Peer, options: RequestOptions): Promise<void> {
     const accused = peer.storeId as StoreId;
     const request = { fields: [[EXTRA.clearsAccusation, accused]] as const, result: absentResult, changesStore: true };
-    const [id] = await sendRequest(this.#context, peer, request, options);
-    if (id === accused)
-      throw conflict(`${peer.node} runs an earlier release, and cannot be cleared. Upgrade it first.`);
+    await sendRequest(this.#context, peer, request, options);
   }
 
   /** Handles the request of a peer's `clearOwnAccusations`. */
@@ -107,7 +105,7 @@ export class Disputes {
 
   async #accusationsOf(peer: Peer, options: RequestOptions): Promise<ReportedAccusations> {
     const request = { fields: [[EXTRA.wantsAccusations, true]] as const, result: accusationsResult };
-    const [_id, _claims, _areAbsent, accusations = []] = await sendRequest(this.#context, peer, request, options);
+    const [_id, _claims, _areAbsent, accusations] = await sendRequest(this.#context, peer, request, options);
     return accusations;
   }
 }

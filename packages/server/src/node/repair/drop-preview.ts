@@ -69,7 +69,6 @@ export class DropPreviews {
     const peer = liveNodeOf(this.#context, store);
     const request = { fields: [[EXTRA.previewsDropFrom, from]] as const, result: dropPreviewResult };
     const [_id, _claims, _areAbsent, preview] = await sendRequest(this.#context, peer, request, options);
-    if (!preview) throw conflict(`${peer.node} runs an earlier release. Upgrade it first.`);
     return preview;
   }
 

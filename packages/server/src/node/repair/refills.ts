@@ -74,10 +74,10 @@ export class Refills {
     const peer = liveNodeOf(this.#context, store);
     const { storeId: idBefore, isBootstrapped } = peer;
     const [id] = await sendRequest(this.#context, peer, { fields, result: absentResult, changesStore: true }, options);
-    // A refill gives the peer's store a new id. An earlier release ignores the request, and responds with the old id.
+    // A refill gives the peer's store a new id.
     if (id === idBefore && isBootstrapped)
       throw conflict(
-        `${peer.node} has not begun a refill (copying its data again from the other stores). If it runs an earlier release, upgrade it first.`,
+        `${peer.node} has not begun a refill (copying its data again from the other stores). Check "meridian status", and try again.`,
       );
     return { store };
   }

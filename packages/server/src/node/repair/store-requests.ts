@@ -11,7 +11,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
 export interface StoreRequest<Result> {
-  /** They travel on an ABSENT call with no keys, to which earlier releases respond as if the fields were missing. */
+  /** They travel on an ABSENT call with no keys. */
   readonly fields: Extras;
   readonly result: Shape<Result>;
   /** If set, the outcome is unknown when no response arrives. */

@@ -33,7 +33,7 @@ export class OldCopies {
 
   /**
    * An online change cleans every store that takes part. A store that has missed one, or was changed offline, is
-   * bootstrapped again, which clears the entry. Earlier releases do not clear it, so it also names the store's id and
+   * bootstrapped again, which clears the entry. The entry is valid only for what it names: the store's id and
    * cluster file.
    */
   get isClean(): boolean {

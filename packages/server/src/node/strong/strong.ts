@@ -21,7 +21,7 @@ import {
   RESOLVE,
   TRANSACT,
 } from '@meridian/core/protocol/calls';
-import { EXTRA, knownValues, leaseScope, readExtraField } from '@meridian/core/protocol/extra-fields';
+import { EXTRA, knownValues, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { CHOSEN, DECIDED, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
 import type { StoreCommit } from '../../ports/store.ts';
@@ -75,7 +75,7 @@ type Dependencies = Pick<
       | 'status'
     )
   // The other replicas, and the connections to them.
-  | ('self' | 'catalog' | 'placement' | 'peers' | 'upgrade' | 'links' | 'calls' | 'sharedCalls')
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'links' | 'calls' | 'sharedCalls')
   // The process.
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'hashes' | 'log' | 'metrics')
 >;
@@ -267,14 +267,13 @@ export function buildStrong(context: Dependencies, { random, mayAccept }: Collab
       return catalog.layout.isChanging ? commit : { ...commit, rows: chosenFlags.rowsToReplicate(rows) };
     },
     // REGISTER carries Paxos messages. CHANGE and CONSULT are a forwarded write and read of one key. INSPECT reads a
-    // key for a transaction, and RESOLVE cleans up its markers. A LEASE without a scope covers `all` keys.
+    // key for a transaction, and RESOLVE cleans up its markers. LEASE releases a reader's leases.
     calls: {
       [REGISTER]: (call, from, request, deadline) =>
         acceptor.onCall(from, call, deadline.leftMs, readExtraField(request, EXTRA.knownValues, knownValues)),
       [CHANGE]: (call, from, request, deadline) => requests.onForwardedChange(from, request, call, deadline),
       [CONSULT]: (call, from, request, deadline) => requests.onForwardedRead(from, request, call, deadline),
-      [LEASE]: (call, from, request) =>
-        Promise.resolve(grants.onLease(from, call, readExtraField(request, EXTRA.scope, leaseScope) ?? 'all')),
+      [LEASE]: (call, from) => Promise.resolve(grants.onLease(from, call, 'all')),
       [RENEW_LEASES]: (call, from) => leaseLists.onRenew(from, call),
       [END_LEASE]: (call) => grants.onEndLease(call),
       [TRANSACT]: (call, from, request, deadline) => transactions.onForwardedTransaction(from, request, call, deadline),

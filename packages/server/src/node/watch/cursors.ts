@@ -107,7 +107,6 @@ function encodeCheckpoint({
       writer.varint(number);
     if (offset.initialScanFrom !== null) writer.blob(utf8BytesOf(offset.initialScanFrom));
   }
-  // Release 0.4.0 stops reading before this field, so that release and this one accept each other's cursors.
   if (lastPartialExpiryMs !== undefined) writer.varint(Math.ceil(lastPartialExpiryMs));
   return writer.take();
 }

@@ -19,7 +19,6 @@ function inThreeRegions() {
   const facts = {
     replicas: ['ap', 'eu', 'us'],
     hasRegionOfSeveralStores: true,
-    isUpgraded: true,
     isChanging: false,
     links: WELL,
     eu: { grade: WELL, state: 'up', connectedAtMs: -10_000 },
@@ -32,7 +31,6 @@ function inThreeRegions() {
       self: { store: 'us', region: 'us' },
       store: { id: 'us.a' },
       hashes: { text: (text) => BigInt(text.charCodeAt(0)) },
-      upgrade: { isEnabled: () => facts.isUpgraded },
       catalog: {
         get: (name) => (name === 'shop' ? { name, placement: 'all' } : undefined),
         restorable: () => [],
@@ -120,7 +118,6 @@ describe('the view for a single key', () => {
   it.each([
     [ALL, {}],
     [ONE_KEY, { hasRegionOfSeveralStores: false }],
-    [ONE_KEY, { isUpgraded: false }],
   ])('is not used for %j with %j', (scope, changes) => {
     const { facts, views } = inThreeRegions();
     Object.assign(facts, changes);

@@ -16,7 +16,6 @@ import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { chooseSources } from '@meridian/core/cluster/placement/sources';
-import { FOCUSED_WATCHES_SINCE } from '@meridian/core/protocol/protocol';
 import type { SinglePartitionInfo, WatchView } from '@meridian/core/replication/watch/checkpoint';
 import { isSinglePartition, type WatchScope } from '@meridian/core/replication/watch/scope';
 import { type Grade, SLOW, VERY_SLOW, WELL } from '../cluster/grade.ts';
@@ -29,7 +28,7 @@ import { ensureMayRead } from '../store/health/readiness.ts';
 import { type LackingStoresContext, mayTrustOtherReplicas, storesLackingRows } from '../store/losses/lacking-stores.ts';
 
 export type ViewDependencies = LackingStoresContext &
-  Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'placement' | 'status' | 'upgrade'>;
+  Pick<NodeContext, 'catalog' | 'clock' | 'hashes' | 'layoutFingerprint' | 'placement' | 'status'>;
 
 /** A store that has returned no page for this long is avoided for `AVOIDED_MS`, even if its node seems healthy. */
 const FAILING_MS = 1_000;
@@ -259,12 +258,8 @@ export class Views {
 
   /** The partition of a focused watcher. `undefined` if a watcher of these keys reads all partitions. */
   #onlyPartitionOf(namespace: Namespace, scope: WatchScope): Partition | undefined {
-    const { catalog, upgrade } = this.#context;
-    // Older nodes would misread a focused watcher's cursor, so all nodes must have been upgraded.
-    const isFocused =
-      catalog.hasRegionOfSeveralStores &&
-      isSinglePartition(scope, namespace.partitionBy) &&
-      upgrade.isEnabled(FOCUSED_WATCHES_SINCE);
+    const { catalog } = this.#context;
+    const isFocused = catalog.hasRegionOfSeveralStores && isSinglePartition(scope, namespace.partitionBy);
     return isFocused ? catalog.partitionIn(namespace, recordKey(namespace.id, scope.text)) : undefined;
   }
 

@@ -6,7 +6,7 @@ import { OperationTimes } from '../operation-times.ts';
 import type { PolledMetrics } from './facts.ts';
 import { cacheReadsIn, HISTORY_EVENTS_MAX, HISTORY_PERIODS_MAX, History } from './history.ts';
 
-const peer = (reachable: boolean, lagMs = 0, version: string | null = '0.4.0') => ({
+const peer = (reachable: boolean, lagMs = 0, version: string | null = '1.1.0') => ({
   peers: [{ node: 'eu-1', region: 'eu', reachable, lagMs, version }],
 });
 
@@ -98,8 +98,8 @@ describe('the history of a node', () => {
   it('tells each change once, the newest first', () => {
     const { pass, texts } = started();
     pass(3, peer(false, 0, null));
-    pass(3, peer(true, 0, '0.3.0'));
-    pass(3, peer(false, 0, '0.3.0'));
+    pass(3, peer(true, 0, '1.0.0'));
+    pass(3, peer(false, 0, '1.0.0'));
     pass(3, peer(true));
     pass(3, { isWritable: false, namespaces: [{ name: 'default' }, { name: 'carts' }] });
     pass(3, { isWritable: true, namespaces: [{ name: 'default' }] });
@@ -108,7 +108,7 @@ describe('the history of a node', () => {
       'eu-1 is reachable.',
       'eu-1 is unreachable.',
       'eu-1 is reachable.',
-      'eu-1 runs version 0.4.0.',
+      'eu-1 runs version 1.1.0.',
       'This store cannot accept writes.',
       'The namespace carts was created.',
       'This store accepts writes again.',

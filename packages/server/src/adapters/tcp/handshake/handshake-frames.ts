@@ -69,6 +69,7 @@ export type HandshakeFrame =
   | ({ readonly kind: 'hello' } & Hello)
   /** A hello from a node that shares no protocol version with this node. Only its version can be read. */
   | { readonly kind: 'foreign-hello'; readonly version: number }
+  /** Only the dialer's proof has a `purpose`. */
   | { readonly kind: 'proof'; readonly proof: Uint8Array; readonly purpose?: ConnectionPurpose }
   /** A rejection. `version` is the sender's newest protocol version, and `code` is one of `REJECTION_CODES`. */
   | { readonly kind: 'refusal'; readonly version: number; readonly code: number };
@@ -86,8 +87,7 @@ function startFrame(kind: number): ByteWriter {
 
 /**
  * A hello has the sender's oldest protocol version as a field, and its newest appended to the nonce, as in
- * `<nonce>~012`. Releases that expect only a nonce there can still read the hello. The proofs cover both versions, so a
- * man in the middle cannot force a downgrade to an older version.
+ * `<nonce>~012`. The proofs cover both versions, so a man in the middle cannot force a downgrade.
  */
 export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
   const writer = startFrame(HELLO);
@@ -107,10 +107,6 @@ export function checkName(name: string): void {
     throw new RangeError('the names of clusters and nodes must have 1 to 255 printable ASCII characters');
 }
 
-/** The first protocol version with this hello format. */
-const FIRST_KNOWN_HELLO = 9;
-/** The length of the nonce in a hello of protocol version 9, which has no newest version appended. */
-const NONCE_CHARS_OF_9 = 43;
 /** Separates the nonce from the newest version. No nonce contains it. */
 const NEWEST_SEPARATOR = '~';
 /** Replaces `NEWEST_SEPARATOR` if the sender can use TLS. */
@@ -170,17 +166,16 @@ function decodeBody(reader: ByteReader, ownVersions: SpokenVersions): HandshakeF
   switch (reader.uint8()) {
     case HELLO: {
       const oldest = reader.varint();
-      if (oldest > ownVersions.newest || oldest < FIRST_KNOWN_HELLO) return { kind: 'foreign-hello', version: oldest };
+      if (oldest > ownVersions.newest) return { kind: 'foreign-hello', version: oldest };
       const cluster = reader.shortText();
       const from = reader.shortText();
       const to = reader.shortText();
-      const nonceField = reader.shortText();
-      const [, nonce, separator, newest] = NONCE_FIELD.exec(nonceField) ?? [];
-      if (nonce === undefined && nonceField.length !== NONCE_CHARS_OF_9) return undefined;
-      const versions = { oldest, newest: nonce === undefined ? oldest : Number(newest) };
+      const [, nonce, separator, newest] = NONCE_FIELD.exec(reader.shortText()) ?? [];
+      if (nonce === undefined) return undefined;
+      const versions = { oldest, newest: Number(newest) };
       if (versions.newest < ownVersions.oldest) return { kind: 'foreign-hello', version: versions.newest };
       const offersTls = separator === TLS_SEPARATOR;
-      return { kind: 'hello', versions, cluster, from, to, nonce: nonce ?? nonceField, offersTls };
+      return { kind: 'hello', versions, cluster, from, to, nonce, offersTls };
     }
     case PROOF: {
       const proof = reader.blob();

@@ -1,5 +1,3 @@
-import { createHmac } from 'node:crypto';
-import { ByteReader, ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -7,6 +5,7 @@ import { deriveKey } from '../../system/derive-key.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { dialerHandshake, type HandshakeStep, type LocalHandshakeInfo, listenerHandshake } from './handshake.ts';
 import { encodeHello, encodeProof, encodeRejection, NONCE_CHARS } from './handshake-frames.ts';
+import { firstConnection } from './intents.testing.ts';
 
 const A = 'a' as NodeName;
 const B = 'b' as NodeName;
@@ -25,16 +24,6 @@ function self(node: string, change: Partial<LocalHandshakeInfo> = {}): LocalHand
   };
 }
 
-/** As nodes of version 9 write it. */
-function helloOf9(from: string, to: string): Uint8Array {
-  const writer = new ByteWriter();
-  writer.shortText('meridian');
-  writer.uint8(1);
-  writer.varint(9);
-  for (const text of ['shop', from, to, systemRandom.id(43)]) writer.shortText(text);
-  return writer.take();
-}
-
 function replyOf(step: HandshakeStep): Uint8Array {
   if (!('reply' in step) || !step.reply) throw new Error(`no reply: ${JSON.stringify(step)}`);
   return step.reply;
@@ -47,7 +36,7 @@ function converse(
   listener: LocalHandshakeInfo,
 ): { atDialer: string; atListener: string } {
   const there = listenerHandshake(listener);
-  const here = dialerHandshake(dialer, to as NodeName);
+  const here = dialerHandshake(dialer, to as NodeName, firstConnection());
   let atListener: HandshakeStep = there.handleFrame(here.firstFrame);
   let atDialer: HandshakeStep = { kind: 'continue', reply: here.firstFrame };
   while ('reply' in atListener && atListener.reply) {
@@ -109,22 +98,10 @@ describe('the handshake', () => {
     );
   });
 
-  it('connects to a node of version 9, whose hello has no newest version', () => {
-    const there = listenerHandshake(self('b'));
-    const opening = helloOf9('a', 'b');
-    const response = replyOf(there.handleFrame(opening));
-    const reader = new ByteReader(response);
-    // What such a node takes: its own version, and a nonce of 43 characters at the end.
-    expect([reader.shortText(), reader.uint8(), reader.varint()]).toEqual(['meridian', 1, 9]);
-    expect([reader.shortText(), reader.shortText(), reader.shortText()]).toEqual(['shop', 'b', 'a']);
-    expect(reader.shortText()).toHaveLength(43);
-    expect(reader.isAtEnd).toBe(true);
-    const writer = new ByteWriter();
-    writer.shortText('dialer');
-    writer.blob(opening);
-    writer.blob(response);
-    const proof = createHmac('sha256', KEY).update(writer.take()).digest();
-    expect(told(there.handleFrame(encodeProof(proof)))).toBe('proved a, version 9');
+  it('rejects a proof that names no purpose', () => {
+    const [there, here] = [listenerHandshake(self('b')), dialerHandshake(self('a'), B, firstConnection())];
+    there.handleFrame(here.firstFrame);
+    expect(told(there.handleFrame(encodeProof(new Uint8Array(32))))).toMatch(/^garbage: /);
   });
 
   it.each([
@@ -145,7 +122,7 @@ describe('the handshake', () => {
 
   it('fails if somebody on the way hides that both sides can use TLS', () => {
     const there = listenerHandshake(self('b', { tls: 'accept' }));
-    const here = dialerHandshake(self('a', { tls: 'accept' }), B);
+    const here = dialerHandshake(self('a', { tls: 'accept' }), B, firstConnection());
     const response = Buffer.from(replyOf(there.handleFrame(here.firstFrame)));
     response[response.lastIndexOf('+')] = '~'.charCodeAt(0);
     const proof = replyOf(here.handleFrame(response));
@@ -203,7 +180,7 @@ describe('the handshake', () => {
 
   it('accepts no proof from an earlier handshake', () => {
     const listener = () => listenerHandshake(self('b'));
-    const dialer = dialerHandshake(self('a'), B);
+    const dialer = dialerHandshake(self('a'), B, firstConnection());
     const first = listener();
     const proof = replyOf(dialer.handleFrame(replyOf(first.handleFrame(dialer.firstFrame))));
     expect(told(first.handleFrame(proof))).toBe('proved a, version 10');
@@ -213,7 +190,7 @@ describe('the handshake', () => {
   });
 
   it('does not accept its own frames, sent back or passed on to a second handshake with it', () => {
-    const dialer = dialerHandshake(self('a'), B);
+    const dialer = dialerHandshake(self('a'), B, firstConnection());
     expect(told(dialer.handleFrame(dialer.firstFrame))).toMatch(/^wrong-node: /);
     const nonce = systemRandom.id(NONCE_CHARS);
     const forged = encodeHello({
@@ -224,7 +201,7 @@ describe('the handshake', () => {
       nonce,
       offersTls: false,
     });
-    const victim = dialerHandshake(self('a'), B);
+    const victim = dialerHandshake(self('a'), B, firstConnection());
     const proof = replyOf(victim.handleFrame(forged));
     expect(told(victim.handleFrame(proof))).toMatch(/^secret: /);
   });
@@ -241,7 +218,7 @@ describe('the handshake', () => {
           return changed;
         };
         const there = listenerHandshake(self('b'));
-        const here = dialerHandshake(self('a'), B);
+        const here = dialerHandshake(self('a'), B, firstConnection());
         let step = there.handleFrame(through(here.firstFrame));
         if (step.kind === 'continue') step = here.handleFrame(through(step.reply));
         if (step.kind === 'continue') step = there.handleFrame(through(step.reply));
@@ -256,16 +233,20 @@ describe('the handshake', () => {
     const proof = encodeProof(new Uint8Array(32));
     expect(told(listenerHandshake(self('b')).handleFrame(proof))).toMatch(/^garbage: /);
     const greeted = listenerHandshake(self('b'));
-    const { firstFrame } = dialerHandshake(self('a'), B);
+    const { firstFrame } = dialerHandshake(self('a'), B, firstConnection());
     greeted.handleFrame(firstFrame);
     expect(told(greeted.handleFrame(firstFrame))).toMatch(/^garbage: /);
-    expect(told(dialerHandshake(self('a'), B).handleFrame(proof))).toMatch(/^garbage: /);
-    expect(told(dialerHandshake(self('a'), B).handleFrame(encodeRejection(10, 'unknown-node')))).toMatch(
-      /^unknown-node: the peer refused/,
-    );
+    expect(told(dialerHandshake(self('a'), B, firstConnection()).handleFrame(proof))).toMatch(/^garbage: /);
+    expect(
+      told(dialerHandshake(self('a'), B, firstConnection()).handleFrame(encodeRejection(10, 'unknown-node'))),
+    ).toMatch(/^unknown-node: the peer refused/);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
-        for (const shake of [listenerHandshake(self('b')), dialerHandshake(self('a'), B), dialerHandshake(self(A), B)])
+        for (const shake of [
+          listenerHandshake(self('b')),
+          dialerHandshake(self('a'), B, firstConnection()),
+          dialerHandshake(self(A), B, firstConnection()),
+        ])
           expect(told(shake.handleFrame(bytes))).toMatch(/^garbage: /);
       }),
     );

@@ -55,7 +55,7 @@ export type HandshakeStep =
       readonly version: number;
       /** The oldest protocol version that the peer accepts. */
       readonly peerOldestVersion: number;
-      readonly purpose?: ConnectionPurpose | undefined;
+      readonly purpose: ConnectionPurpose;
       readonly reply?: Uint8Array;
     }
   /** Both sides accept TLS, but this connection does not use it. */
@@ -101,12 +101,12 @@ export function isDialer(self: string, other: string): boolean {
  * TLS, and the whole handshake runs inside TLS. A man in the middle cannot strip TLS: if the hello was
  * changed, the proofs do not match, because they cover it.
  */
-export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?: DialIntent): DialerHandshake {
+export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent: DialIntent): DialerHandshake {
+  const { purpose } = intent;
   const firstFrame = encodeHelloTo(to, self);
   let listenerHello: Uint8Array | undefined;
   let version = 0;
   let peerOldestVersion = 0;
-  let purpose: ConnectionPurpose | undefined;
   return {
     firstFrame,
     handleFrame: (bytes) => {
@@ -126,8 +126,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent?:
         version = newestCommonVersion(self, frame);
         peerOldestVersion = frame.versions.oldest;
         // A failed step needs a reason code. None fits an unwanted connection, so `version` stands in.
-        if (intent?.isStillWanted?.() === false) return failed('version', 'this node no longer needs the connection');
-        purpose = intent?.purpose;
+        if (intent.isStillWanted?.() === false) return failed('version', 'this node no longer needs the connection');
         return {
           kind: 'continue',
           reply: encodeProof(computeProof(self.key, 'dialer', firstFrame, listenerHello, purpose), purpose),
@@ -159,7 +158,7 @@ export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
         listenerHello = encodeHelloTo(frame.from, self);
         return { kind: 'continue', reply: listenerHello };
       }
-      if (frame?.kind !== 'proof') return rejectUnexpectedFrame(frame, self);
+      if (frame?.kind !== 'proof' || !frame.purpose) return rejectUnexpectedFrame(frame, self);
       if (self.tls === 'require')
         return rejectionWithReply(
           self,
@@ -183,7 +182,7 @@ export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
 function findDialerKey(
   proof: Uint8Array,
   { key, otherKeys = [] }: LocalHandshakeInfo,
-  signedParts: readonly [Uint8Array, Uint8Array, ConnectionPurpose | undefined],
+  signedParts: readonly [Uint8Array, Uint8Array, ConnectionPurpose],
 ): Uint8Array | undefined {
   return [key, ...otherKeys].find((one) => timingSafeEqual(proof, computeProof(one, 'dialer', ...signedParts)));
 }
@@ -195,7 +194,7 @@ function findDialerKey(
 function admit(
   self: LocalHandshakeInfo,
   hello: Hello,
-  purpose: ConnectionPurpose | undefined,
+  purpose: ConnectionPurpose,
   proof: () => Uint8Array,
 ): HandshakeStep {
   if (hello.to !== self.node)
@@ -211,7 +210,7 @@ function admit(
       `this cluster has no node ${quoted(hello.from)}; add it or stop it`,
     );
   const peer = hello.from as NodeName;
-  if (isDialer(peer, self.node) || purpose?.kind === 'relay')
+  if (isDialer(peer, self.node) || purpose.kind === 'relay')
     return {
       kind: 'proved',
       peer,

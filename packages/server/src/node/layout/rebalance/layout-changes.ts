@@ -83,7 +83,7 @@ export class LayoutChanges {
       ? [problem]
       : [...findStoreHistoryProblems(before, after), ...findNewStoreProblems(before, after, retired)];
     if (problems.length > 0) throw new MeridianError('LAYOUT_CONFLICT', problems.join(' '));
-    const regions = await chooseVoters(this.#context, [before, after], options.voting, options);
+    const regions = chooseVoters(this.#context, [before, after], options.voting);
     this.#ensureReady();
     return this.#agreement.change(options, (currentLayout = agreed): LayoutDefinition => {
       if (currentLayout.version !== version || (currentLayout.running?.phase ?? 'stable') !== 'stable')

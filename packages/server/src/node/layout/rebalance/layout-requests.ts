@@ -33,7 +33,7 @@ import { completeRegions } from './wanted-regions.ts';
 
 type Dependencies = ClusterView &
   Clocks &
-  Pick<NodeContext, 'emptyStart' | 'incompleteStores' | 'membership' | 'status' | 'upgrade'> &
+  Pick<NodeContext, 'emptyStart' | 'incompleteStores' | 'membership' | 'status'> &
   Pick<NodeContext, 'appliedSequences' | 'bootstrap' | 'hashes' | 'log' | 'losses' | 'placement' | 'storeChunks'>;
 
 /** How long a new change waits for all stores to report that they have finished the previous one. That takes a few pings. */

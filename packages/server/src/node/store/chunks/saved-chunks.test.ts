@@ -45,7 +45,7 @@ function restored(saved: SavedNamespace) {
   };
 }
 
-/** The digest that release 0.8.0 sends to a peer. */
+/** The digest that release 0.8.0 computed for a peer. */
 function sharedInRelease({ holders, chunks }: SavedNamespace, peer: StoreName): bigint {
   const [, , , , , , , sums] = chunks[0]!;
   const ofBoth = sums.filter(([place]) => holders[place]!.includes(SELF) && holders[place]!.includes(peer));
@@ -61,10 +61,9 @@ describe('saved digests', () => {
     expect(restored(OF_RELEASE).shared).toEqual(SHARED);
   });
 
-  it('mean the same after a restart, and after a rollback to release 0.8.0', () => {
+  it('mean the same after a restart', () => {
     const { savedAgain } = restored(OF_RELEASE);
     expect(restored(savedAgain).shared).toEqual(SHARED);
-    expect(PEERS.map((peer) => sharedInRelease(savedAgain, peer))).toEqual(SHARED);
   });
 
   it('have one digest per chunk if all peers hold the same keys', () => {

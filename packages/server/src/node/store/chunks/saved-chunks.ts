@@ -41,8 +41,8 @@ export interface SavedNamespace {
   /**
    * The lists of stores to which the chunks' `digests` refer by index. Each list includes this store. If store A has
    * the digest x for both B and C, it saves x once, for [A, B, C].
-   * A peer in several of a chunk's lists gets the sum of their digests. That keeps the format compatible with release
-   * 0.8.0, which saves one digest per replica set: x for [A, B] and y for [A, B, C] give B x + y, and C y.
+   * A peer in several of a chunk's lists gets the sum of their digests. That also reads the entries of release
+   * 0.8.0, which saved one digest per replica set: x for [A, B] and y for [A, B, C] give B x + y, and C y.
    */
   readonly holders: readonly (readonly StoreName[])[];
   readonly chunks: readonly SavedChunk[];

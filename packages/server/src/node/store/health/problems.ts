@@ -87,7 +87,7 @@ function describeAccusation({ accuser, accused, keys }: Accusation): string {
 
 /**
  * Lists the peers that are known to have lost rows (are *incomplete*), but do not report that themselves. They have not
- * been notified yet, or run 0.9.0 or earlier.
+ * been notified yet.
  */
 function incompletePeers(
   { incompleteStores, peers }: ProblemSources,

@@ -32,7 +32,6 @@ function hotKeysWith(changes: Partial<typeof USUAL> = {}) {
       store: isStalled ? 'stalled' : 'answering',
       lastWrite: hasFailed ? 'failed' : 'stored',
     })),
-    upgrade: { isEnabled: () => true },
     placement: { node: (name: string) => (name === departed ? undefined : { name }) },
     catalog: {
       layoutChange: { isDeparting: (name: string) => name === departing },

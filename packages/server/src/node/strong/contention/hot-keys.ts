@@ -23,14 +23,13 @@ import {
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import { USED_KEYS_SINCE } from '@meridian/core/protocol/protocol';
 import { type Grade, SLOW, UNAVAILABLE, WELL, worseGrade } from '../../cluster/grade.ts';
 import type { Peer } from '../../cluster/peer.ts';
 import type { NodeContext } from '../../store/context.ts';
 import { KeyUsers, REGION_USE_TTL_MS } from './key-users.ts';
 import type { Reservations } from './reservations.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'placement' | 'self' | 'status' | 'upgrade'>;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'peers' | 'placement' | 'self' | 'status'>;
 type ReservationQueue = Pick<Reservations, 'nodesInQueue' | 'releaseKey'>;
 
 /** How long a key stays hot after its last conflict. */
@@ -125,16 +124,14 @@ export class HotKeys {
   }
 
   /**
-   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes, if the
-   * cluster's protocol version has such notices.
+   * Records that a request in this region uses the hot keys among `keys`, and notifies the other nodes.
    *
    * If one of these hot keys is shared for another 3 s, all become shared for 3 s, or for `sharedMsMin` if that is
    * longer. The reason: a transaction on a shared key x and a key y runs entirely at x's meeting node, so y's other
    * writes must go there too.
    */
   onUsed(keys: readonly RecordKey[], sharedMsMin = 0): void {
-    const { catalog, clock, peers, self, upgrade } = this.#context;
-    if (!upgrade.isEnabled(USED_KEYS_SINCE)) return;
+    const { catalog, clock, peers, self } = this.#context;
     const nowMs = clock.monotonicMs();
     const hot = keys.flatMap((key) => {
       const heat = catalog.isPlacedIn(namespaceIdOf(key), self.region) && this.#stateIfHot(key);

@@ -74,9 +74,8 @@ it('tells the outcomes of its attempts, and its distance, only to the stores of 
 
 it.each([
   ['all nodes if a key is hot', true, {}, ['committed', 'committed']],
-  ['all nodes while one runs release 0.9', false, { versions: { program: '0.9.1' } }, ['committed', 'committed']],
-  ['only the replicas from release 0.10 on', false, { versions: { program: '0.10.0' } }, ['committed', undefined]],
-  ['no node that is down', false, { versions: { program: '0.9.1' }, isUp: false }, [undefined, undefined]],
+  ['only the replicas otherwise', false, {}, ['committed', undefined]],
+  ['no node that is down', false, { isUp: false }, [undefined, undefined]],
 ])('tells an outcome to %s', (_whom, isHot, ofPeer, expected) =>
   onStore(async (alone) => {
     const others = await afterTelling(alone, (notices) => notices.announce([KEY], 'id', 'committed', isHot), ofPeer);

@@ -90,7 +90,7 @@ export class ChosenNotices {
   /** Handles a peer's notice: flags each ballot in it as chosen, if this store holds the key. */
   onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
     const [, proposer, keys, rounds] = notice;
-    peer.notices.onNotice(readExtraField(notice, EXTRA.notices, wholeNumber), this.#context.clock.monotonicMs());
+    peer.notices.onNotice(readExtraField(notice, EXTRA.notices, wholeNumber) ?? 0, this.#context.clock.monotonicMs());
     const isReportedByProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];

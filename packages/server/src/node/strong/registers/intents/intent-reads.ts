@@ -10,7 +10,6 @@
 
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
-import { flag } from '@meridian/core/base/shape';
 import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/consensus/paxos/register';
 import {
@@ -26,7 +25,6 @@ import {
   type InspectResultWithOutcomes,
   inspectResultWithOutcomes,
   type ReportedOutcomes,
-  readExtraField,
   SENT_OUTCOMES_MAX,
 } from '@meridian/core/protocol/extra-fields';
 import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
@@ -231,8 +229,7 @@ export class IntentReads {
       ? { value: await this.readStoredValue(call), promisedRound: 0, removalStamp: null, accepted: null }
       : await this.#peekHere(key, /* withRemovals */ true);
     const result = [encodeRegisterValue(value), promisedRound, removalStamp] as const;
-    // Add outcomes only on request, because a node running 0.9.0 would reject a longer result.
-    const outcomes = readExtraField(request, EXTRA.wantsOutcomes, flag) ? this.#outcomesIn([accepted, value]) : [];
+    const outcomes = this.#outcomesIn([accepted, value]);
     return outcomes.length > 0 ? [...result, outcomes] : result;
   }
 

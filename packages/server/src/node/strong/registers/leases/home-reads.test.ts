@@ -1,6 +1,5 @@
-import { HOME_READS_SINCE, PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { describe, expect, it } from 'vitest';
-import { onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
+import { optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { changeTo } from '../../../layout/rebalance/changing-cluster.testing.ts';
 import { LEASE_GRANTOR_MS, PING_MS } from '../../../runtime/limits.ts';
 import type { NamespaceChange } from '../../../service/namespaces.ts';
@@ -194,34 +193,4 @@ describe('the setting', () => {
       }
     }),
   );
-
-  it('is rejected until the upgrade is finished, also in a restore', () =>
-    onCluster(
-      THREE_REGIONS,
-      async (cluster) => {
-        for (const node of NODES) {
-          cluster.crash(node);
-          cluster.member(node).protocol = PROTOCOL_VERSION;
-          await cluster.start(node);
-        }
-        await cluster.settle();
-        const { namespaces, backupRestore, upgrade } = cluster.node('us-1').service;
-        const settings = { mode: 'strong', ...HOME } as const;
-        const ways = [
-          () => namespaces.create('created', settings, optionsOf()),
-          () => namespaces.put('put', settings, optionsOf()),
-          () => backupRestore.prepare('restored', settings, { generation: 1 }, optionsOf()),
-        ];
-        for (const way of ways)
-          await expect(way()).rejects.toMatchObject({
-            code: 'UPGRADE_NOT_READY',
-            message: '"localReads" can be "home" once the upgrade is finished: meridian upgrade finish.',
-          });
-        await upgrade.finish(optionsOf(LONG_TIMEOUT));
-        for (const way of ways) await way();
-      },
-      ({ simulated }) => {
-        for (const member of simulated.members) member.protocol = HOME_READS_SINCE - 1;
-      },
-    ));
 });

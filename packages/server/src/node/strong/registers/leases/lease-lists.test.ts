@@ -1,12 +1,11 @@
 import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import { type LeaseCall, type LeaseList, RENEW_LEASES, type RenewLeasesCall } from '@meridian/core/protocol/calls';
-import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { LeaseLists } from './lease-lists.ts';
 import { LeaseRequests } from './lease-requests.ts';
 
-const PEER = { node: 'us-1', protocol: SHORT_RENEWALS_SINCE } as never;
+const PEER = { node: 'us-1' } as never;
 
 const listOf = (all: readonly string[], home: readonly string[] = ['home'], view = 'view'): LeaseList => [
   'eu-1.a' as StoreId,

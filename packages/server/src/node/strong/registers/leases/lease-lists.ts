@@ -1,8 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
 import {
   LEASE,
-  type LeaseCall,
   type LeaseList,
   type LeaseResult,
   type RenewLeasesCall,
@@ -30,7 +28,7 @@ interface ReceivedList {
   readonly id: string;
   readonly list: LeaseList;
   /** The last response to this list. */
-  answer: LeaseResponse | undefined;
+  response: LeaseResponse | undefined;
   usedAtMs: number;
 }
 
@@ -63,35 +61,32 @@ export class LeaseLists {
    */
   async onRenew(from: NodeName, [, listId, responseId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
     if (list && this.#kept.get(from)?.id !== listId)
-      this.#kept.set(from, { id: listId, list, answer: undefined, usedAtMs: 0 });
+      this.#kept.set(from, { id: listId, list, response: undefined, usedAtMs: 0 });
     const kept = this.#kept.get(from);
     if (!kept || kept.id !== listId) return [null, []];
     kept.usedAtMs = this.#clock.monotonicMs();
-    const numbers = await requestLeaseNumbers(kept.list, (call, scope) => this.#grants.onLease(from, call, scope));
-    if (!kept.answer || !areNestedListsEqual(kept.answer.numbers, numbers))
-      kept.answer = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
-    return kept.answer.id === responseId ? null : [kept.answer.id, numbers];
+    const numbers = await this.#grant(from, kept.list);
+    if (!kept.response || !areNestedListsEqual(kept.response.numbers, numbers))
+      kept.response = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
+    return kept.response.id === responseId ? null : [kept.response.id, numbers];
   }
 
   onTick(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [node, { usedAtMs }] of this.#kept) if (nowMs - usedAtMs > LIST_KEPT_MS) this.#kept.delete(node);
   }
-}
 
-/**
- * Makes one LEASE call per scope (the values that a lease covers), and returns each namespace's lease number. `run` is
- * the id of the reader's process, and `view` is its hash of the layout and the store ids.
- */
-export async function requestLeaseNumbers(
-  [reader, run, view, groups]: LeaseList,
-  ask: (call: LeaseCall, scope: LeaseScope) => LeaseResult | Promise<LeaseResult>,
-): Promise<LeaseResult> {
-  const asking = groups.map(async ([scope, namespaces]) => {
-    const numbers = await ask([LEASE, reader, run, view, namespaces], scope ?? 'all');
-    return namespaces.map((_id, at) => numbers[at] ?? null);
-  });
-  return (await Promise.all(asking)).flat();
+  /**
+   * Asks the grantor once per scope (the values that a lease covers), and returns each namespace's lease number. `run`
+   * is the id of the reader's process, and `view` is its hash of the layout and the store ids.
+   */
+  async #grant(from: NodeName, [reader, run, view, groups]: LeaseList): Promise<LeaseResult> {
+    const granting = groups.map(async ([scope, namespaces]) => {
+      const numbers = await this.#grants.onLease(from, [LEASE, reader, run, view, namespaces], scope ?? 'all');
+      return namespaces.map((_id, at) => numbers[at] ?? null);
+    });
+    return (await Promise.all(granting)).flat();
+  }
 }
 
 type Nested = string | null | readonly Nested[];

@@ -2,18 +2,15 @@ import type { NodeName } from '@meridian/core/base/ids';
 import {
   type LeaseList,
   type LeaseResult,
-  leaseResult,
   RENEW_LEASES,
   type RenewLeasesCall,
   renewLeasesResult,
 } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { SHORT_RENEWALS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Random } from '../../../../ports/random.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { LEASE_HOLDER_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { areNestedListsEqual, type LeaseResponse, RENEWAL_ID_LENGTH, requestLeaseNumbers } from './lease-lists.ts';
+import { areNestedListsEqual, type LeaseResponse, RENEWAL_ID_LENGTH } from './lease-lists.ts';
 
 interface SentList {
   readonly id: string;
@@ -42,9 +39,8 @@ export class LeaseRequests {
   }
 
   /** Requests the leases of `list` from a node. Resolves with their numbers in list order, or with an empty array if the call fails. */
-  requestLeases({ node, protocol = 0 }: Peer, list: LeaseList): Promise<LeaseResult> {
-    const asking = protocol >= SHORT_RENEWALS_SINCE ? this.#renew(node, list) : this.#askInFull(node, list);
-    return asking.catch(() => []);
+  requestLeases({ node }: Peer, list: LeaseList): Promise<LeaseResult> {
+    return this.#renew(node, list).catch(() => []);
   }
 
   async #renew(node: NodeName, list: LeaseList): Promise<LeaseResult> {
@@ -62,13 +58,5 @@ export class LeaseRequests {
     // An id of `null` means that the grantor does not know the list, so the next call carries it in full.
     sent.lastResponse = id === null ? undefined : { id, numbers };
     return numbers;
-  }
-
-  /** For a node with an older protocol, which needs the whole list each time. */
-  #askInFull(node: NodeName, list: LeaseList): Promise<LeaseResult> {
-    return requestLeaseNumbers(list, (call, scope) => {
-      const extras: Extras = scope === 'all' ? [] : [[EXTRA.scope, scope]];
-      return this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call, leaseResult, extras);
-    });
   }
 }
