@@ -49,7 +49,7 @@ describe('a value with a TTL that is written again', () => {
     }
   }
 
-  /** The time and the sequence of each entry, which must be hidden from release 0.2.0. */
+  /** The time and the sequence of each entry, without the offset that they are stored with. */
   async function entries(): Promise<unknown[][]> {
     const rows = await server.query('SELECT dead_from::float8, sequence::float8 FROM meridian.dead_rows', name);
     return rows.map((row) => Object.values(row).map((number) => Number(number) + TTL_ENTRY_OFFSET));
@@ -105,18 +105,7 @@ describe('a value with a TTL that is written again', () => {
     expect(await entries()).toEqual([[soonMs + HOUR_MS, 2]]);
   });
 
-  it('keeps its entry while nodes of release 0.2.0 look for dead rows', async () => {
-    await write(endMs, endMs + 1);
-    // What they delete once it is due: entries whose key has another row.
-    await server.query(
-      `DELETE FROM meridian.dead_rows AS dead WHERE (dead_from, sequence) > (-1, 0) AND NOT EXISTS
-        (SELECT FROM meridian.records WHERE records.key = dead.key AND records.sequence = dead.sequence)`,
-      name,
-    );
-    expect(await entries()).toEqual([[endMs, 1]]);
-  });
-
-  it('replaces an entry of release 0.2.0, which deletes those that are due and wrong', async () => {
+  it('finds and replaces an entry without the offset, as release 0.2.0 has stored it', async () => {
     await write(endMs);
     await server.query(
       `UPDATE meridian.dead_rows SET dead_from = dead_from + ${TTL_ENTRY_OFFSET}, sequence = sequence + ${TTL_ENTRY_OFFSET}`,

@@ -56,22 +56,18 @@ export function buildDeadIndexUpdates(
     const from = collectableFromMs(record);
     if (from === undefined) continue;
     keys.push(keyBytes(key));
-    // The entry of a value with a TTL may become stale, and release 0.2.0 would delete it instead of correcting it.
-    // That release ignores negative numbers, so subtracting a large offset hides the entry from it.
-    const hidingOffset = from === 0 ? 0 : TTL_ENTRY_OFFSET;
-    times.push(from - hidingOffset);
-    sequences.push(sequence - hidingOffset);
+    const offset = from === 0 ? 0 : TTL_ENTRY_OFFSET;
+    times.push(from - offset);
+    sequences.push(sequence - offset);
   }
   if (keys.length === 0) return [];
-  const writeEntries = bind(statements[statementName], byteaArray(keys), bigintArray(times), bigintArray(sequences));
-  // `requestLegacyScan` makes release 0.2.0 scan for the hidden entries' rows, should the cluster be rolled back.
-  return [writeEntries, bind(statements.requestLegacyScan)];
+  return [bind(statements[statementName], byteaArray(keys), bigintArray(times), bigintArray(sequences))];
 }
 
 /**
  * Tracks dead rows in a separate table, not in a column of the records, because an index on that column could only be
- * built while blocking all writes. Releases that predate the table do not write to it. Once they are locked out, a slow
- * background scan of all records backfills it (see `0003_dead_rows` in `migrations.ts`).
+ * built while blocking all writes. In a database that is older than the table, a slow background scan of all records
+ * backfills it (see `0003_dead_rows` in `migrations.ts`).
  */
 export class DeadRowIndex {
   readonly #reads: PostgresReads;

@@ -12,16 +12,12 @@
 import { decodeBytea } from './rows.ts';
 import { namedStatement } from './statement.ts';
 
-/**
- * A backfill position below all keys, on which only release 0.2.0 acts. TTL entries are hidden from that release (see
- * below), so after a rollback it must scan all records and add entries of its own.
- */
-const LEGACY_SCAN_POSITION = '\\x00';
+/** Releases up to 0.11.0 store this position in `dead_walk`. It does not stand for a running backfill. */
+const IDLE_POSITION = '\\x00';
 
 /**
- * Subtracted from the time and the sequence of a TTL entry, which makes both negative. Release 0.2.0 may share the
- * table, and would delete a stale entry instead of correcting it, but it ignores negative numbers. Negating the numbers
- * would hide them too, but would reverse their order, and make inserts into the index slow.
+ * Part of the stored format: subtracted from the time and the sequence of a TTL entry, which makes both negative and
+ * keeps their order. Entries of release 0.2.0 lack the offset, and are read too.
  */
 export const TTL_ENTRY_OFFSET = 2 ** 53;
 
@@ -45,11 +41,6 @@ export function deadIndexStatementsFor(schema: string) {
         BETWEEN (SELECT 1000 * extract(epoch FROM now() + interval '1 minute')::bigint - ${TTL_ENTRY_OFFSET}) AND given.dead_from OFFSET 0))
         ${insert} SELECT * FROM wanted ${update}`,
     ),
-    // Prepares for a rollback to release 0.2.0. A backfill that is in progress keeps its position.
-    requestLegacyScan: namedStatement(
-      'dead_ask_older',
-      `INSERT INTO "${schema}".dead_walk (one, place) VALUES (1, '${LEGACY_SCAN_POSITION}') ON CONFLICT (one) DO NOTHING`,
-    ),
     remove: namedStatement('dead_remove', `DELETE FROM ${table} WHERE key = ANY($1::bytea[])`),
     page: namedStatement('dead_page', pageSql(schema), [decodeBytea, Number, Number, decodeBytea, Number, Number]),
     removeStale: namedStatement(
@@ -64,7 +55,7 @@ export function deadIndexStatementsFor(schema: string) {
     ),
     readBackfillPosition: namedStatement(
       'dead_walk_place',
-      `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${LEGACY_SCAN_POSITION}'`,
+      `SELECT place FROM "${schema}".dead_walk WHERE one = 1 AND place <> '${IDLE_POSITION}'`,
       [decodeBytea],
     ),
     restartBackfill: namedStatement(
