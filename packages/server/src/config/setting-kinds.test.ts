@@ -29,7 +29,7 @@ it.each([
   expect([...taken, ...rejected].filter((given) => kind.parse(given) !== undefined)).toEqual(taken);
 });
 
-it('reads the usual words for yes and no', () => {
-  const read = ['TRUE', '1', 'yes', 'false', '0', 'No', 'maybe'].map((word) => flag().parse(word));
-  expect(read).toEqual([true, true, true, false, false, false, undefined]);
+it('reads only true and false as a flag', () => {
+  const read = ['TRUE', 'false', 'yes', '1'].map((word) => flag().parse(word));
+  expect(read).toEqual([true, false, undefined, undefined]);
 });

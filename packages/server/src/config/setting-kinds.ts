@@ -46,11 +46,7 @@ export function bytesText(count: number): string {
 export function flag(): SettingParser<boolean> {
   const values = new Map([
     ['true', true],
-    ['1', true],
-    ['yes', true],
     ['false', false],
-    ['0', false],
-    ['no', false],
   ]);
   return { expected: 'true or false', parse: (input) => values.get(input.toLowerCase()) };
 }

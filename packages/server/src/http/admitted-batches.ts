@@ -1,5 +1,5 @@
-// A proxy may repeat a batch whose first copy has used up the rate limit. A 429 would say that nothing was done, and a
-// client of 0.10.0 would then send the writes again under new ids. So such a duplicate gets the stored results instead.
+// A proxy may repeat a batch whose first copy has used up the rate limit. A 429 would say that nothing was done, and
+// invite the client to send the writes again. So such a duplicate gets the stored results instead.
 
 import type { IncomingMessage } from 'node:http';
 import { BoundedMap } from '@meridian/core/base/bounded-map';

@@ -19,8 +19,7 @@ import { rejectBeforeRouting } from './response/send.ts';
 import { UnknownHeaders } from './unknown-headers.ts';
 
 /**
- * 408 allows a client to repeat a request that is in transit (RFC 9110, 15.5.9). The body has no error code, so clients
- * before 0.11.0 treat it as they treat a broken connection. They would not repeat a read after a 503.
+ * 408 allows a client to repeat a request that is in transit (RFC 9110, 15.5.9), whereas a 503 would fail it.
  */
 const CLOSING_NOTICE = `HTTP/1.1 408 Request Timeout\r\n${DRAINING_HEADER}: ${CLOSED}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`;
 /** How often Node checks for requests that take too long to arrive. */

@@ -38,12 +38,9 @@ it.each([
   expect(response.json().detail).not.toMatch(/leave/i);
 });
 
-it.each(['{}', 'null', 'text', '{"dryRun":false}'])(
-  'deletes a prefix whose request has the body %s',
-  async (payload) => {
-    expect((await opened.call('DELETE', '/kv/?prefix=cart', { headers: JSON_HEADERS, payload })).statusCode).toBe(200);
-  },
-);
+it.each(['{}', 'null', '{"dryRun":false}'])('deletes a prefix whose request has the body %s', async (payload) => {
+  expect((await opened.call('DELETE', '/kv/?prefix=cart', { headers: JSON_HEADERS, payload })).statusCode).toBe(200);
+});
 
 it('reads the context of a DELETE whatever else its body has', async () => {
   await opened.call('PUT', '/kv/a', { headers: JSON_HEADERS, payload: '{"value":1}' });

@@ -48,11 +48,7 @@ function findDemo(flags: Flags, dependencies: Dependencies): ControlChannelInfo 
       `No demo runs in ${directories[0]}. Start one with "meridian demo", or name its directory with --data-dir.`,
     );
   const ready = running.flatMap((directory) => readControlFile(directory) ?? []);
-  if (ready.length === 0)
-    throw new CommandFailure(
-      EXIT.failed,
-      'The demo is not ready. Wait until it prints "ready", or restart it if an earlier release started it.',
-    );
+  if (ready.length === 0) throw new CommandFailure(EXIT.failed, 'The demo is not ready. Wait until it prints "ready".');
   const { basePort } = settingsFor(['basePort'], flags, dependencies);
   const [onlyDemo] = ready.length === 1 && flags.basePort === undefined ? ready : [];
   const chosenDemo = onlyDemo ?? ready.find((control) => control.basePort === basePort);

@@ -235,7 +235,5 @@ function parseNodeCount(text = '1'): number {
 
 function parseEngine(engine: string | undefined): Engine | undefined {
   if (engine === undefined || engine === 'leveldb' || engine === 'postgres') return engine;
-  // Earlier releases had a different embedded engine, and scripts may still specify it.
-  if (engine === 'lmdb') return 'leveldb';
   throw new SettingError('--engine', `expected leveldb or postgres, found '${engine}'`);
 }

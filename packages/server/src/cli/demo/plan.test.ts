@@ -169,12 +169,12 @@ describe('meridian demo leaves the data alone', () => {
   beforeEach(() => afterDemo());
 
   it.each([
-    ['--regions us-east --engine lmdb', 'holds data of eu-west too'],
+    ['--regions us-east --engine leveldb', 'holds data of eu-west too'],
     ['--engine postgres', 'holds data of the engine leveldb'],
     ['--nodes-per-region 6', 'holds data for --nodes-per-region 1'],
     ['--reset --nodes-per-region 7', 'from 1 to 6'],
     ['--reset --cache redis', 'only PostgreSQL has a cache'],
-    ['--reset --engine sqlite', 'expected leveldb or postgres'],
+    ['--reset --engine lmdb', 'expected leveldb or postgres'],
     ['--reset --cache memcached', 'expected redis or off'],
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],

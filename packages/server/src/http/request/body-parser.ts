@@ -41,8 +41,8 @@ import { UnknownNameError } from './unknown-names.ts';
  * - `envelope`: a JSON object that wraps a value and its options, such as `{"value":1,"ttl":60}`.
  * - `value`: a raw value, or an envelope.
  * - `edit`: a partial update, or a JSON merge patch.
- * - `context`: the optional body of a DELETE, with a context token. It is used only if it is a JSON object, regardless
- *   of its content type.
+ * - `context`: the optional body of a DELETE, with a context token. It must be JSON, regardless of its content
+ *   type.
  * - `batch`, `transaction`: a list of operations.
  * - `records`, `restore`: the records for `POST /replicate/` and `POST /admin/restore`.
  * - `access`: roles and tokens.
@@ -179,14 +179,13 @@ function decode(
     ? afterFingerprint(request, bytes, onDecoded)
     : onDecoded;
   const fail = (error: unknown): void => {
-    if (!(error instanceof JsonError)) done(error as Error);
-    // Earlier releases ignored the body of a DELETE, so a body that cannot hold a context is not an error.
-    else done(shape === DELETE_BODY_SHAPE ? null : toRequestError(error, shape));
+    done(error instanceof JsonError ? toRequestError(error, shape) : (error as Error));
   };
   let body: unknown;
   try {
     if (bytes.length > SHORT_BYTES) bodyBudget.admit(request.raw, bytes.length);
-    if (shape)
+    if (shape === DELETE_BODY_SHAPE && bytes.length === 0) body = undefined;
+    else if (shape)
       body = (shape === ENVELOPE_SHAPE ? tryReadSimpleEnvelope(bytes) : undefined) ?? parseJsonBody(bytes, shape);
     else body = inTimeSlices(rejectMislabeledEnvelope(bytes, request.headers['content-type']));
   } catch (error) {

@@ -74,7 +74,7 @@ function parseMerge(patch: Buffer, body: EditRequestBody, valueBytesMax: number)
     throw invalidBody('A merge must be a JSON object with the fields to change. To replace the whole value, use PUT.');
   checkSize('merge', patch, valueBytesMax);
   // `"create": false` becomes `undefined`. A retry that omits the option then counts as the same request under its
-  // idempotency key, and older nodes that do not know the option still accept the merge.
+  // idempotency key.
   return { kind: 'merge', patch, removeWith: body.removeWith, create: body.create || undefined, ttlMs: ttlMsOf(body) };
 }
 

@@ -11,12 +11,6 @@ export const MERGE_PATCH_MEDIA = 'application/merge-patch+json';
 /** A list of operations (RFC 6902), which is not supported. */
 export const JSON_PATCH_MEDIA = 'application/json-patch+json';
 
-/**
- * The TypeScript client's `Accept` header asks for JSON and for a *ticket*: a node's permission to retry later writes.
- * Current clients send the value `ACCEPT_REQUESTING_TICKET`, and the 0.9.0 client sends the value below.
- */
-const OLDER_ACCEPT_TICKET = 'application/json;write-id=0';
-
 const PRINTABLE = /^[\x20-\x7e]*$/;
 
 /** The type to store with a raw body. @throws UNSUPPORTED_MEDIA_TYPE */
@@ -51,7 +45,7 @@ export type ResponseForm = 'envelope' | 'bytes';
  */
 export function negotiateResponseForm(accept: string | undefined, type: string): ResponseForm {
   if (accept === undefined || accept === '*/*' || accept === JSON_MEDIA) return 'envelope';
-  if (accept === ACCEPT_REQUESTING_TICKET || accept === OLDER_ACCEPT_TICKET) return 'envelope';
+  if (accept === ACCEPT_REQUESTING_TICKET) return 'envelope';
   if (accept === BYTES_MEDIA) return 'bytes';
   const envelope = qualityOf(accept, JSON_MEDIA);
   const bytes = Math.max(

@@ -84,7 +84,7 @@ describe('a key that a client or proxy has rewritten', () => {
       await opened.put('/namespaces/orders', {});
       expect(await codeOf('DELETE', '/namespaces/orders', headers as Record<string, string>)).toEqual([
         400,
-        'INVALID_REQUEST',
+        'INVALID_PARAMETER',
       ]);
       expect((await opened.call('GET', '/namespaces/orders')).statusCode).toBe(200);
     },

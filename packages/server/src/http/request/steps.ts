@@ -18,8 +18,8 @@ nestedObjects.otherMembers = nestedObjects;
 const STEPS: JsonShape = { otherMembers: nestedObjects, partsMax: PATCH_FIELDS_MAX };
 
 /**
- * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number, which
- * nodes of all releases accept. Any other step stays text, so that it keeps its precision.
+ * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number. Any
+ * other step stays text, so that it keeps its precision.
  * @throws INVALID_BODY
  */
 export function parseIncrementAmount(json: Buffer): number | string {

@@ -73,7 +73,7 @@ describe.each(WRITES)('$id', ({ id, method, url, payload }) => {
   it('does not succeed with an `If-Match` that cannot hold, or with a dry run in the query or body', async () => {
     const codeOf = async (...request: Parameters<typeof respondTo>) => (await respondTo(...request)).code;
     expect(await codeOf(method, url, { 'If-Match': id === 'putLayout' ? '"9"' : '"v9.1"' }, payload)).toMatch(
-      /^(INVALID_PARAMETER|INVALID_REQUEST|CONDITION_|LAYOUT_CONFLICT)/,
+      /^(INVALID_PARAMETER|CONDITION_|LAYOUT_CONFLICT)/,
     );
     expect(await codeOf(method, `${url}${url.includes('?') ? '&' : '?'}dry_run=true`, {}, payload)).toBe(
       'INVALID_PARAMETER',

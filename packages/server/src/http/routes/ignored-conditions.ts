@@ -14,7 +14,7 @@ declare module 'fastify' {
     isIdempotent?: boolean | ((request: FastifyRequest) => boolean);
     /**
      * Whether to reject an unsupported `Idempotency-Key`. Other routes that cannot honor the header only
-     * warn, because existing applications send it with every write.
+     * warn, because applications send it with every write.
      */
     rejectsIdempotencyKey?: boolean;
     /**
@@ -24,11 +24,6 @@ declare module 'fastify' {
     keepsUnseenWrites?: boolean;
     /** Advice on where the route accepts conditions, if not in headers. */
     conditionAdvice?: string;
-    /**
-     * The error code of the rejection, for routes where earlier releases returned a code other than
-     * `INVALID_PARAMETER`.
-     */
-    conditionCode?: 'INVALID_REQUEST';
   }
 }
 
@@ -83,10 +78,9 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
   };
 }
 
-function notSupported(parameter: string, config: FastifyContextConfig): MeridianError {
-  const { conditionAdvice, conditionCode = 'INVALID_PARAMETER' } = config;
+function notSupported(parameter: string, { conditionAdvice }: FastifyContextConfig): MeridianError {
   const detail = `This request cannot have the header "${parameter}". Nothing was changed.`;
-  return new MeridianError(conditionCode, conditionAdvice ? `${detail} ${conditionAdvice}` : detail, {
+  return new MeridianError('INVALID_PARAMETER', conditionAdvice ? `${detail} ${conditionAdvice}` : detail, {
     parameter,
   });
 }

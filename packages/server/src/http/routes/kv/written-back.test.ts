@@ -88,13 +88,16 @@ describe('a response', () => {
     },
   );
 
-  it.each(['', 'null', '[1]', '{"reason":{"old":true}}', 'no JSON'])(
-    'is not needed by a DELETE: %j',
-    async (payload) => {
-      await keep('text/plain', 'one');
-      expect((await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload })).statusCode).toBe(204);
-    },
-  );
+  it.each(['', 'null', '[1]', '{"reason":{"old":true}}'])('is not needed by a DELETE: %j', async (payload) => {
+    await keep('text/plain', 'one');
+    expect((await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload })).statusCode).toBe(204);
+  });
+
+  it.each(['{"context":"cut off', 'context=abc'])('cannot be read from %j, so a DELETE fails', async (payload) => {
+    await keep('text/plain', 'one');
+    const response = await opened.call('DELETE', '/kv/a', { headers: JSON_HEADERS, payload });
+    expect([response.json().code, (await get()).value]).toEqual(['INVALID_BODY', 'one']);
+  });
 
   it('can be written back in a batch', async () => {
     await keep('text/plain', 'one');

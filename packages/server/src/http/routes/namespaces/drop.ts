@@ -43,8 +43,8 @@ export function dropRoutes(app: App, http: HttpContext): void {
   jsonRoute(app, http, {
     method: 'DELETE',
     url: '/namespaces/:ns',
-    // `context` selects the parser for an optional body. `conditionCode` is the error for a header such as `If-Match`.
-    config: { body: 'context', isIdempotent: true, conditionCode: 'INVALID_REQUEST' },
+    // `context` selects the parser for an optional body.
+    config: { body: 'context', isIdempotent: true },
     schema: {
       tags: ['Namespaces'],
       operationId: 'dropNamespace',

@@ -84,8 +84,6 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
     config: {
       body: 'json',
       isIdempotent: ({ headers }) => headers['if-none-match'] === undefined,
-      // The error code for an unsupported conditional header, such as `If-Match`.
-      conditionCode: 'INVALID_REQUEST',
     },
     preValidation: allowNoBody,
     schema: {
