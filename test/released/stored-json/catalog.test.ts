@@ -29,14 +29,15 @@ it('a namespace with a restorable predecessor is read and written', () => {
     keepDeletedSeconds: 90,
     atomicOnly: true,
     versionBase: 900,
-    formerIds: ['cart.1'],
   } as const;
   const live = { ...settings, mode: 'strong', conflict: 'lww', partitionBy: 'tag', localReads: 'home' } as const;
   const drop = { droppedAtMs: 1000, keptUntilMs: 2000, isFilling: true };
   const former = { mode: 'eventual', conflict: 'siblings', partitionBy: 'namespace', localReads: ['eu'] } as const;
   const kept = [{ ...settings, ...former, ...drop, generation: 1 }];
   const definition = complete<Definition>({ ...live, generation: 2, isDropped: false, lastGeneration: 3, kept });
-  expectText(encodeDefinition(definition), 'namespace');
+  // Releases up to 0.11.0 also wrote `formerIds`, which is ignored.
+  const written = JSON.parse(textOf('namespace'), (name, value) => (name === 'formerIds' ? undefined : value));
+  expect(JSON.parse(Buffer.from(encodeDefinition(definition)).toString())).toEqual(written);
 
   const catalog = catalogWith('shop', 'namespace');
   // Only the layout says whether a namespace is moving.

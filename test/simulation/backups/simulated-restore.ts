@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodeRestoredMetadata } from '@meridian/core/consensus/codec/past-codec';
 import { renderNamespace } from '@meridian/server/http/routes/namespaces/render-namespace';
@@ -128,24 +128,18 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     addAccess: unused,
     checkForSecondWriters: async () => void (await inVirtualTime(cluster, service.backups.status(options()))),
     resumeBackups: async () => [],
-    async condition() {
+    async unreachable() {
       const away = cluster.members.filter(
         ({ name }) => name !== member.name && !cluster.network.link(member.name, name).isUp,
       );
-      return { unreachable: away.map(({ name }) => name), olderReleaseNodes: [] };
+      return away.map(({ name }) => name);
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
-    supportsHomeReads: async () => service.upgrade.status().isFinished,
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
-    prepareNamespace(name, { formerGeneration: generation, formerVersionBase: versionBase, formerIds, ...settings }) {
+    prepareNamespace(name, { formerGeneration: generation, formerVersionBase: versionBase, ...settings }) {
       return inVirtualTime(
         cluster,
-        service.backupRestore.prepare(
-          name,
-          fromApi(settings),
-          { generation, versionBase, ids: formerIds as NamespaceId[] | undefined },
-          options(),
-        ),
+        service.backupRestore.prepare(name, fromApi(settings), { generation, versionBase }, options()),
       );
     },
     write(into, records, how) {

@@ -35,7 +35,7 @@ export const REGISTER_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/consensus/transactions/evaluate.ts',
-        find: "if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };",
+        find: "if (overflowingId && findByIdempotencyKey(current, overflowingId)) return { kind: 'listed' };",
         replacement: '',
       },
     ],

@@ -38,23 +38,13 @@ export function parseEtags(header: string): string[] {
  */
 export function headerMatchesEtag(header: string, tag: string): boolean {
   if (header.trim() === '*') return true;
-  return parseEtags(header).some(
-    (requested) => denotesTag(requested, tag) || denotesTag(requested.replace(CODING, ''), tag),
-  );
+  return parseEtags(header).some((requested) => requested === tag || requested.replace(CODING, '') === tag);
 }
 
 /** Whether an `If-Match` header matches this version, by the tag of either its JSON envelope or its raw value. */
 export function headerMatchesVersion(header: string, versionTag: string): boolean {
   return (
     headerMatchesEtag(header, versionTag) ||
-    parseEtags(header).some((requested) => denotesTag(versionTagOf(requested), versionTag))
+    parseEtags(header).some((requested) => versionTagOf(requested) === versionTag)
   );
-}
-
-/**
- * Whether a tag from a request denotes `tag`. A tag has the form `<write>~<write>~<rest>`, with the latest write of
- * each store. Releases up to 0.4.0 issued only `<rest>`, so that part alone matches too.
- */
-function denotesTag(requested: string, tag: string): boolean {
-  return requested === tag || requested === tag.slice(tag.lastIndexOf('~') + 1);
 }

@@ -7,6 +7,6 @@ export interface Seal {
   seal(purpose: string, payload: Uint8Array): string;
   /** The payload, or `undefined` if this cluster did not seal `text` for this purpose. Compares in constant time. */
   open(purpose: string, text: string): Uint8Array | undefined;
-  /** The seals for the cluster's other secrets, during secret rotation. `open` also accepts tokens that they sealed. */
-  readonly others?: readonly Seal[] | undefined;
+  /** Set during secret rotation, when `open` also accepts tokens that were sealed with the cluster's other secrets. */
+  readonly hasOtherSecrets?: boolean;
 }

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { NamespaceId } from '../../base/ids.ts';
 import {
   type BackedUpNamespace,
   definitionAfterDrop,
@@ -25,7 +24,7 @@ const SETTINGS = {
   keepDeletedSeconds: 4,
   atomicOnly: true,
 } as const;
-const SHOP: Definition = { ...DEFAULT_DEFINITION, ...SETTINGS, versionBase: 7, formerIds: ['old.1' as NamespaceId] };
+const SHOP: Definition = { ...DEFAULT_DEFINITION, ...SETTINGS, versionBase: 7 };
 /** A version from a clock that was ahead. */
 const AHEAD = versionByClock(1e12);
 const oldestIn = ({ kept = [] }: Definition) => kept[0] as HiddenNamespace;
@@ -38,7 +37,7 @@ it('stores the fields of a definition in the order of earlier releases', () => {
   );
   const hidden = `generation mode conflict partitionBy placement ${seconds} quotaBytes`;
   expect(fieldsOf(oldestIn(definitionAfterDrop(SHOP, 100, 50)))).toBe(
-    `${hidden} localReads keepDeletedSeconds atomicOnly versionBase formerIds droppedAtMs keptUntilMs`,
+    `${hidden} localReads keepDeletedSeconds atomicOnly versionBase droppedAtMs keptUntilMs`,
   );
   expect(fieldsOf(oldestIn(withRestoreTarget(SHOP, {}, { generation: 1 }, 100, 50)))).toBe(
     `${hidden} keepDeletedSeconds atomicOnly droppedAtMs keptUntilMs isFilling localReads versionBase`,

@@ -10,7 +10,6 @@
 //   never go back after a restore or a data loss.
 
 import { MeridianError } from '../../base/errors.ts';
-import type { NamespaceId } from '../../base/ids.ts';
 import {
   type NamespaceChange,
   settingsOf,
@@ -49,8 +48,6 @@ export interface BackedUpNamespace {
   /** The highest generation that the namespace's name had. */
   readonly generation: number;
   readonly versionBase?: number | undefined;
-  /** The ids of the namespaces that it was restored from, followed by its own id. */
-  readonly ids?: readonly NamespaceId[] | undefined;
 }
 
 /** A number above every version that was issued before this time. */
@@ -141,11 +138,9 @@ export function withRestoreTarget(
     keptUntilMs: nowMs + keepMs,
     // Distinguishes the target of a running restore from a dropped namespace.
     isFilling: true,
-    // Only strong namespaces have `localReads` (the regions with read leases) and `formerIds` (the namespaces that the
-    // data comes from, which are needed to recognize a retry from before the restore).
+    // Only strong namespaces have `localReads` (the regions with read leases).
     localReads: isStrong ? localReads : undefined,
     versionBase: nextVersionBase([inBackup, oldDefinition, ...(oldDefinition.kept ?? [])], nowMs),
-    formerIds: isStrong ? inBackup.ids : undefined,
   };
   return { ...oldDefinition, kept: [...(oldDefinition.kept ?? []), restoreTarget], lastGeneration: generation };
 }

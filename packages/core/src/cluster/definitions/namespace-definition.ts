@@ -10,10 +10,7 @@ import { DEFAULT_SETTINGS, settingsOf } from '../placement/namespace-settings.ts
  */
 export const CATALOG_NAMESPACE = '_catalog.1' as NamespaceId;
 
-/**
- * The settings of a namespace, the lower bound on new versions of its strong keys (`versionBase`), and the ids of the
- * namespaces that it was restored from (`formerIds`).
- */
+/** The settings of a namespace, and the lower bound on new versions of its strong keys (`versionBase`). */
 type NamespaceFields = Omit<Namespace, 'id' | 'name'>;
 
 /**
@@ -76,7 +73,7 @@ export function namespaceFromDefinition(name: string, definition: Definition | H
 
 /** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
 export function pickNamespaceFields(entry: NamespaceFields): NamespaceFields {
-  return { ...settingsOf(entry), versionBase: entry.versionBase, formerIds: entry.formerIds };
+  return { ...settingsOf(entry), versionBase: entry.versionBase };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

@@ -22,7 +22,7 @@ export const REQUESTS_MAX = 1000;
 export const REQUEST_ID_LENGTH_MAX = 32;
 /**
  * The id of a client's request begins with this many characters of a hash of its idempotency key. The rest of the id is a hash of
- * the request itself. Ids stored by earlier releases lack the second hash, and match any request with the same key.
+ * the request itself.
  */
 export const IDEMPOTENCY_KEY_LENGTH = 20;
 /** The maximum number of changes to one key that are batched into one proposal. */
@@ -34,29 +34,15 @@ export const CHANGES_PER_PROPOSAL_MAX = 64;
  */
 export const PROPOSAL_ID_KEEP_VERSIONS = 2_048;
 
-/** Finds the request in the current value's list that has the same idempotency key as one of the request `ids`. */
-export function findByIdempotencyKey(
-  current: RegisterValue | null,
-  ids: readonly string[],
-): AppliedRequest | undefined {
-  if (ids.length === 0) return undefined;
-  const keys = ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH));
-  return current?.requests.find(
-    ({ id, hasIdempotencyKey }) => hasIdempotencyKey && keys.some((key) => startsWithKeyHash(id, key)),
-  );
+/** Finds the request in the current value's list that has the same idempotency key as the request `requestId`. */
+export function findByIdempotencyKey(current: RegisterValue | null, requestId: string): AppliedRequest | undefined {
+  const key = requestId.slice(0, IDEMPOTENCY_KEY_LENGTH);
+  return current?.requests.find(({ id, hasIdempotencyKey }) => hasIdempotencyKey && startsWithKeyHash(id, key));
 }
 
 /** Comparing the first character rules out most ids without allocating a string. */
 function startsWithKeyHash(id: string, key: string): boolean {
   return codeUnitAt(id, 0) === codeUnitAt(key, 0) && id.slice(0, IDEMPOTENCY_KEY_LENGTH) === key;
-}
-
-/**
- * Whether two request ids with the same idempotency key can belong to the same request. A short id, stored by an earlier release, has
- * no hash of the request's content, and so matches any request.
- */
-export function mayBeSameRequest(left: string, right: string): boolean {
-  return left === right || left.length < REQUEST_ID_LENGTH_MAX || right.length < REQUEST_ID_LENGTH_MAX;
 }
 
 /** Whether the register has applied the proposal `proposalId` (see `proposalRequestId`), and still remembers it. */

@@ -250,26 +250,6 @@ describe('an idempotency key that is used for another request', () => {
     expect(apply(current, { idempotencyId: `x${idOf('b').slice(1)}` }).verdict.kind).toBe('changed');
   });
 
-  it('is found under the other ids of the request, while the secret of the cluster is being changed', () => {
-    const other = (asked: string) => `o${idOf(asked).slice(1)}`;
-    const repeated = apply(current, { idempotencyId: other('a'), otherIds: [idOf('a')] });
-    expect(repeated.verdict).toMatchObject({ kind: 'repeated', version: 4 });
-    expect(apply(current, { idempotencyId: other('b'), otherIds: [idOf('b')] }).verdict.kind).toBe('key-reused');
-    const first = apply(value(9), { idempotencyId: other('a'), otherIds: [idOf('a')] });
-    expect(first.value?.requests.map(({ id }) => id)).toEqual([other('a')]);
-  });
-
-  it('counts as a repeat if one of the two ids has no hash of the request', () => {
-    for (const [kept, sent] of [
-      [`${key}kk`, idOf('b')],
-      [idOf('a'), `${key}kk`],
-    ] as const)
-      expect(apply(value(9, { requests: [applied(kept, 4)] }), { idempotencyId: sent }).verdict).toMatchObject({
-        kind: 'repeated',
-        version: 4,
-      });
-  });
-
   it('is never confused with the id of a request without a key', () => {
     const own = value(9, { requests: [applied(idOf('a'), 4, { hasIdempotencyKey: false })] });
     expect(apply(own, { idempotencyId: idOf('b') }).verdict.kind).toBe('changed');

@@ -19,12 +19,7 @@ import type { Mutation } from '../../record/mutation.ts';
 import { formatAmount, parseAmountBytes } from '../../record/values/amount.ts';
 import type { Compression } from '../../record/values/compressed-value.ts';
 import { nullIfPlaceholder, withMarkers } from '../transactions/markers.ts';
-import {
-  baseVersionForNextChange,
-  findByIdempotencyKey,
-  mayBeSameRequest,
-  pruneAppliedRequests,
-} from './applied-requests.ts';
+import { baseVersionForNextChange, findByIdempotencyKey, pruneAppliedRequests } from './applied-requests.ts';
 import { type ProposerId, proposerStoreOf } from './ballot.ts';
 import { type ClientWrite, ClientWrites, clientWritesKeptUntilMs } from './client-writes.ts';
 import type { Floor } from './floor.ts';
@@ -69,11 +64,6 @@ export interface ChangeRequest {
   readonly session: VersionVector;
   /** Identifies retries: a hash of the client's idempotency key, followed by a hash of the request. `null` without an idempotency key. */
   readonly idempotencyId: string | null;
-  /**
-   * Other ids under which the same request may be stored. Up to release 0.4.0, an id depended on the cluster's secret and on the id
-   * of the namespace, and both can change.
-   */
-  readonly otherIds?: readonly string[] | undefined;
   /** Identifies duplicates of a write that has no idempotency key. */
   readonly clientWrite?: ClientWrite | undefined;
   /** The new version must exceed this number. It is raised per namespace, as after a restore, to avoid reuse. */
@@ -184,11 +174,10 @@ export function applyChange(
   request: ChangeRequest,
   context: ChangeContext,
 ): ChangeOutcome {
-  const { idempotencyId, otherIds = [] } = request;
-  const ids = idempotencyId === null ? [] : [idempotencyId, ...otherIds];
+  const { idempotencyId } = request;
   // `before` is the request that the register applied earlier under the same idempotency key, if any.
-  const before = findByIdempotencyKey(current, ids);
-  if (before && !ids.some((id) => mayBeSameRequest(before.id, id)))
+  const before = idempotencyId === null ? undefined : findByIdempotencyKey(current, idempotencyId);
+  if (before && before.id !== idempotencyId)
     return { verdict: verdictWithoutWrite('key-reused', current, !isAbsent(current)), value: current };
   if (before && current) return { verdict: repeatedVerdict(before, current), value: current };
   const live = isAbsent(current) || context.isExpired ? null : current;

@@ -68,7 +68,7 @@ it('marks a key whose idempotency keys overflow, and does not repeat a change th
     Object.entries({ a: value(1, { requests: [applied('known', 1)] }), record: placeholderTombstone(0) }),
   );
   const under = (id: string) =>
-    evaluateTransactions([transactionOf([put('a')], { overflowingIds: [id] })], before, SETTING);
+    evaluateTransactions([transactionOf([put('a')], { overflowingId: id })], before, SETTING);
   expect(under('known')).toEqual({ outcomes: [{ kind: 'listed' }], written: new Map() });
   const marked = under('new').written.get('a') ?? null;
   expect(hasOverflowRecords(marked, 100)).toBe(true);

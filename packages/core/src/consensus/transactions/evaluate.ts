@@ -92,7 +92,7 @@ function applySteps(
   written: Map<string, RegisterValue>,
   context: EvaluationContext,
 ): TransactionOutcome {
-  const { steps, session, overflowingIds } = transaction;
+  const { steps, session, overflowingId } = transaction;
   const { proposer, proposalId, wallMs, compression } = context;
   const changeContext = {
     proposer,
@@ -114,8 +114,8 @@ function applySteps(
     const current = valueOfKey(key);
     const existed = !isAbsent(current);
     // If a register's list of idempotency keys is full, a single-key write runs as a transaction, and has its request
-    // ids in `overflowingIds`. If the list has one of them, an earlier try was applied before the list filled up.
-    if (overflowingIds && findByIdempotencyKey(current, overflowingIds)) return { kind: 'listed' };
+    // id in `overflowingId`. If the list has that id, an earlier try was applied before the list filled up.
+    if (overflowingId && findByIdempotencyKey(current, overflowingId)) return { kind: 'listed' };
     // A string action is a `get` or a `check`. Any other action is a write.
     if (typeof action === 'string') {
       const reason = conditionRejection(current, existed ? current : null, condition);
@@ -123,7 +123,7 @@ function applySteps(
       if (action === 'get') resultBytes += uncompressedSizeOf(current);
       results.push(buildStepResult(current, existed, undefined, action === 'get'));
     } else {
-      const versionBase = overflowingIds
+      const versionBase = overflowingId
         ? versionBaseWithOverflowMark(current, context.versionBase)
         : context.versionBase;
       const request = { mutation: action, condition, session, idempotencyId: null, versionBase };
@@ -133,7 +133,7 @@ function applySteps(
         const next = value as RegisterValue;
         // The mark tells later writes that the register's list is incomplete, so they must check the idempotency
         // records.
-        written.set(key, overflowingIds ? withOverflowMark(next, context.wallMs) : next);
+        written.set(key, overflowingId ? withOverflowMark(next, context.wallMs) : next);
         valueBytes += uncompressedSizeOf(next);
       } else if (verdict.kind !== 'unchanged') return { kind: 'failed', at, reason: verdict.kind, result };
       results.push(result);

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
-import { type Edit, isLegacyEdit } from './edit.ts';
+import { type Edit, hasShortFingerprint } from './edit.ts';
 
 const patch = Buffer.from('{}');
 
-it('knows the edits of release 0.3.0, whose request ids leave out all later options', () => {
-  const released: Edit[] = [
+it('gives the short fingerprint to touches, whole steps and merges without options', () => {
+  const short: Edit[] = [
     { kind: 'merge', patch },
     { kind: 'touch', ttlMs: 1 },
     { kind: 'increment', by: '-2' },
   ];
-  const later: Edit[] = [
+  const long: Edit[] = [
     { kind: 'merge', patch, create: true },
     { kind: 'merge', patch, ttlMs: null },
     { kind: 'merge', patch, type: 'hash' },
@@ -18,5 +18,5 @@ it('knows the edits of release 0.3.0, whose request ids leave out all later opti
     { kind: 'increment', by: '1.00000000000000001' },
     { kind: 'increment-fields', steps: patch },
   ];
-  expect([...released, ...later].filter(isLegacyEdit)).toEqual(released);
+  expect([...short, ...long].filter(hasShortFingerprint)).toEqual(short);
 });

@@ -18,10 +18,10 @@ export function createsKey(edit: Edit): boolean {
 }
 
 /**
- * Whether release 0.3.0 supported this edit. The ids of such requests are stored in registers, so they
- * must still be computed as that release computed them.
+ * Whether the fingerprint of this edit has the short form: a merge's patch without its options, or an increment's step
+ * as a number. Registers store fingerprints to recognize retries, so the result for an edit must never change.
  */
-export function isLegacyEdit(edit: Edit): boolean {
+export function hasShortFingerprint(edit: Edit): boolean {
   if (edit.kind === 'merge')
     return !edit.create && edit.ttlMs === undefined && edit.type === undefined && edit.removeWith === undefined;
   if (edit.kind !== 'increment') return edit.kind === 'touch';

@@ -23,6 +23,6 @@ describe('the seal of several secrets', () => {
   it('is the seal of nodes that know one secret only', () => {
     const one = createSealFromSecrets([old]);
     expect(one.seal('context', payload)).toBe(createKeyedSeal(deriveKey('old', 'tokens')).seal('context', payload));
-    expect(one.others).toBeUndefined();
+    expect(one.hasOtherSecrets).toBeUndefined();
   });
 });

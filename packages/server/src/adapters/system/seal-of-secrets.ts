@@ -18,6 +18,6 @@ export function createSealFromSecrets([first, ...more]: readonly [Uint8Array, ..
       }
       return undefined;
     },
-    others,
+    hasOtherSecrets: true,
   };
 }

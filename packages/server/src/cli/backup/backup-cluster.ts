@@ -10,18 +10,9 @@ import { listValues, readValues } from './running-cluster.ts';
 
 export const REAL_TIME: Time = { monotonicMs: () => performance.now(), pause: sleep };
 
-/** Nodes of release 0.4.0 restore only keys and values, and reject metadata such as idempotency keys. */
-const isLegacyRelease = (version: string | null): boolean => version === '0.4.0';
-
 /** Makes a restore's calls over HTTP, to the node specified by the flags and settings. Only listings are retried here. */
 export function createRestoreCluster(flags: ClientFlags, dependencies: Dependencies): RestoreCluster {
   const client = clientOf(flags, dependencies);
-  let versions: readonly (string | null)[] | undefined;
-  /** Whether any node runs 0.4.0. Behind a load balancer, that node may receive the next request. */
-  const hasLegacyNode = async (): Promise<boolean> => {
-    versions ??= (await client.regions()).flatMap(({ nodes }) => nodes.map(({ version }) => version));
-    return versions.some(isLegacyRelease);
-  };
   return {
     namespaceNames: async () => (await client.namespaces()).map(({ name }) => name),
     settingsOf: (name) => findNamespace(client, name),
@@ -40,43 +31,17 @@ export function createRestoreCluster(flags: ClientFlags, dependencies: Dependenc
     // The number of stores per region.
     regions: async () =>
       new Map((await client.regions()).map(({ name, nodes }) => [name, new Set(nodes.map(({ store }) => store)).size])),
-    /** Returns the unreachable parts of the cluster, and the nodes that run 0.4.0. */
-    async condition() {
-      const regions = await client.regions();
-      // Lists the unreachable nodes, or just their region if all its nodes are unreachable.
-      const away = regions.flatMap(({ name, nodes }) => {
+    unreachable: async () =>
+      (await client.regions()).flatMap(({ name, nodes }) => {
         const unreachable = nodes.filter(({ reachable }) => !reachable);
         return unreachable.length === nodes.length ? name : unreachable.map((node) => node.name);
-      });
-      const legacyNodes = regions.flatMap(({ nodes }) => nodes.filter(({ version }) => isLegacyRelease(version)));
-      return { unreachable: away, olderReleaseNodes: legacyNodes.map(({ name }) => name) };
-    },
-    async supportsHomeReads() {
-      const { version, isFinished } = await client.upgradeStatus();
-      // The namespace setting `localReads: home` needs a finished upgrade to 0.8.0. On a later release, `isFinished`
-      // may refer to the upgrade to that later release, so it is ignored.
-      return version.startsWith('0.8.') ? isFinished : !/^0\.[0-7]\./.test(version);
-    },
+      }),
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };
     },
-    /**
-     * Creates a namespace that clients do not see until `swapInNamespace` makes it the live one. `formerIds` are its
-     * ids in the backed-up cluster.
-     */
-    async prepareNamespace(name, { formerIds, ...settings }) {
-      return client.prepareRestore(name, {
-        ...settings,
-        ...(formerIds && !(await hasLegacyNode()) && { formerIds }),
-      });
-    },
-    async write(targetNamespace, allRecords, writeOptions) {
-      const records = (await hasLegacyNode())
-        ? allRecords.flatMap(({ key, values }) => (values.length > 0 ? { key, values } : []))
-        : allRecords;
-      return client.restoreRecords(targetNamespace, records, writeOptions);
-    },
+    prepareNamespace: (name, settings) => client.prepareRestore(name, settings),
+    write: (namespace, records, options) => client.restoreRecords(namespace, records, options),
     async swapInNamespace(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },

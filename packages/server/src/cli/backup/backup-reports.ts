@@ -111,8 +111,6 @@ export function warningText(warning: Warning): string {
       return warning.which === 'held'
         ? `Keys with a TTL in ${warning.namespaces.join(', ')} are replaced. If they are locks, another client can take them before their holders notice. Stop the holders first, unless they use fencing tokens.`
         : `Keys with a TTL come back in ${warning.namespaces.join(', ')}. If they are locks, they block others until their TTL ends.`;
-    case 'earlier-nodes':
-      return `An earlier release runs on ${warning.nodes.join(', ')}, so only values are restored, without their idempotency keys and counter metadata. A request that is repeated with its idempotency key may be applied again, and increments of an unreachable region may count twice. Upgrade all nodes first to avoid that.`;
     case 'not-continued':
       return `The data is restored, but a backup that is configured in the cluster file has not resumed: ${warning.problem}`;
   }
@@ -345,12 +343,6 @@ function rejectionFailure(
       return new CommandFailure(
         EXIT.conflict,
         `--resume cannot tell which restore point the interrupted restore used: a newer backup now holds the current, unrestored data of the namespace ${rejection.namespace}. Nothing was changed. Run the command that the interrupted restore has printed, or pass its restore point as a time with --at.`,
-      );
-    case 'needs-upgrade':
-      return new CommandFailure(
-        EXIT.failed,
-        `The namespace ${rejection.namespace} has its local reads set to "home", which needs release 0.8.0. Nothing was changed. Upgrade all nodes, run "meridian upgrade finish", and restore again.`,
-        { code: 'UPGRADE_NOT_READY' },
       );
     case 'no-room':
       return new CommandFailure(

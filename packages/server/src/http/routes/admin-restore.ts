@@ -4,8 +4,7 @@
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { invalidBody } from '@meridian/core/base/errors';
-import type { NamespaceId, Sequence, StoreId } from '@meridian/core/base/ids';
-import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodeRestoredMetadata, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
 import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
@@ -109,10 +108,7 @@ const PrepareBody = strictModel('BackedUpNamespace', {
     }),
   ),
   formerIds: Type.Optional(
-    Type.Array(Type.String({ maxLength: 100, pattern: '^[!-~]+$' }), {
-      maxItems: FORMER_IDS_MAX,
-      description: 'The ids of the namespaces that the backed-up namespace was restored from, followed by its own id.',
-    }),
+    Type.Array(Type.String(), { description: 'Sent by the command line of 0.11.0. Has no effect.' }),
   ),
 });
 
@@ -141,13 +137,9 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       ]),
     },
     respond: async (service, options, request) => {
-      const { formerGeneration = 0, formerVersionBase, formerIds, ...settings } = request.body;
+      const { formerGeneration = 0, formerVersionBase, formerIds: _, ...settings } = request.body;
       const name = namespaceFromPath(request);
-      const inBackup = {
-        generation: formerGeneration,
-        versionBase: formerVersionBase,
-        ids: formerIds as NamespaceId[] | undefined,
-      };
+      const inBackup = { generation: formerGeneration, versionBase: formerVersionBase };
       const id = await service.backupRestore.prepare(name, fromApi(settings), inBackup, options);
       return { status: 201, body: { id } };
     },

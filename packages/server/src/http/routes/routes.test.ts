@@ -103,7 +103,7 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
     request: 'POST /admin/restore/shop',
     body: { ...SETTINGS, formerVersionBase: 7, formerIds: ['shop.1'] },
     call: 'backupRestore.prepare',
-    with: ['shop', SETTINGS, { generation: 0, versionBase: 7, ids: ['shop.1'] }],
+    with: ['shop', SETTINGS, { generation: 0, versionBase: 7 }],
   },
   {
     request: 'POST /admin/restore',

@@ -1,4 +1,4 @@
-import { type RecordKey, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
@@ -6,16 +6,10 @@ import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createKeyedSeal } from '../../adapters/system/keyed-seal.ts';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf } from '../cluster.testing.ts';
 import type { PutValue } from '../service/key-values.ts';
-import {
-  buildCondition,
-  computeLegacyRequestId,
-  formatRegisterEtag,
-  type WriteContent,
-} from './register-conditions.ts';
+import { buildCondition, computeRequestId, formatRegisterEtag, type WriteContent } from './register-conditions.ts';
 
 const { isDropped: _isDropped, ...settings } = DEFAULT_DEFINITION;
 const namespaceOf = (generation: number, name = 'shop'): Namespace => ({
@@ -142,8 +136,6 @@ describe('the tag of a version', () => {
 });
 
 describe('the id of a request', () => {
-  const seal = createKeyedSeal(new Uint8Array(32).fill(1));
-  const key = recordKey(SHOP.id, 'key');
   const encoder = new TextEncoder();
   const putOf = (text: string, more: Partial<PutValue> = {}): PutValue => ({
     body: encoder.encode(text),
@@ -155,34 +147,13 @@ describe('the id of a request', () => {
     condition: { kind: 'always' },
     ...more,
   });
-  const idOf = (text: string | undefined, of: RecordKey = key, asked = asking()) =>
-    computeLegacyRequestId({ seal, hashes: xxh3Hashes }, of, text, asked);
+  const idOf = (text: string, asked = asking()) => computeRequestId(xxh3Hashes, text, asked);
 
-  it('is the same at every node of the cluster, and of no other', () => {
-    const idBy = (secret: number) =>
-      computeLegacyRequestId(
-        { seal: createKeyedSeal(new Uint8Array(32).fill(secret)), hashes: xxh3Hashes },
-        key,
-        'order-7',
-        asking(),
-      );
-    expect(idOf('order-7')).toBe(idBy(1));
-    expect(idOf('order-7')).not.toBe(idBy(2));
-    expect(idOf(undefined)).toBeNull();
-  });
-
-  it('tells idempotency keys apart, and keys of the store, and fits the wire', () => {
-    const texts = ['order-7', 'order-8', 'Order-7', 'é', 'x'.repeat(256)];
-    const keys = [key, recordKey(SHOP.id, 'key2'), recordKey(namespaceIdFor('shop', 2), 'key')];
-    const ids = texts.flatMap((text) => keys.map((of) => idOf(text, of) as string));
+  it('tells idempotency keys apart, and fits the wire', () => {
+    const ids = ['order-7', 'order-8', 'Order-7', 'é', 'x'.repeat(256)].map((text) => idOf(text));
     expect(new Set(ids).size).toBe(ids.length);
     expect(new Set(ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH))).size).toBe(ids.length);
     for (const id of ids) expect(id).toMatch(/^[\w-]{32}$/);
-  });
-
-  it('begins with what registers have kept of the idempotency key before they kept more', () => {
-    const before = seal.seal(`request\0${key}`, encoder.encode('order-7')).slice(-22);
-    expect(idOf('order-7')?.slice(0, IDEMPOTENCY_KEY_LENGTH)).toBe(before.slice(0, IDEMPOTENCY_KEY_LENGTH));
   });
 
   const edits: readonly Edit[] = [
@@ -222,18 +193,26 @@ describe('the id of a request', () => {
       ...edits.map((edit) => asking({ mutation: { kind: 'edit', edit } })),
       asking({ mutation: { kind: 'edit', edit: { kind: 'touch', ttlMs: 1 } }, condition: { kind: 'present' } }),
     ];
-    const idsOf = (idempotencyKey: string) => requests.map((asked) => idOf(idempotencyKey, key, asked) as string);
+    const idsOf = (idempotencyKey: string) => requests.map((asked) => idOf(idempotencyKey, asked));
     const ids = idsOf('order-7');
     expect(new Set(ids.map((id) => id.slice(IDEMPOTENCY_KEY_LENGTH))).size).toBe(requests.length);
     expect(new Set(ids.map((id) => id.slice(0, IDEMPOTENCY_KEY_LENGTH))).size).toBe(1);
     expect(idsOf('order-7')).toEqual(ids);
   });
 
-  it('has stayed the same since it was first released', () => {
-    expect([asking(), asking({ mutation: { kind: 'delete' } })].map((asked) => idOf('order-7', key, asked))).toEqual([
-      'HDpSAvSWXUZ0Axcrc_-sMMv0WytH6H6D',
-      'HDpSAvSWXUZ0Axcrc_-st00OyLAZAGWm',
-    ]);
+  const patch = encoder.encode('{"a":1}');
+
+  it.each<[string, WriteContent['mutation']]>([
+    ['thujb5f6imoqpgazra3b7i1swvnm6j15', { kind: 'put', value: putOf('value') }],
+    ['thujb5f6imoqpgazra3bdh9fy9y4lm10', { kind: 'delete' }],
+    ['thujb5f6imoqpgazra3bv47m87iyj49e', { kind: 'edit', edit: { kind: 'increment', by: '2' } }],
+    ['thujb5f6imoqpgazra3bsg5pcnjixzom', { kind: 'edit', edit: { kind: 'increment', by: 0.5 } }],
+    ['thujb5f6imoqpgazra3bi6i9gojadsyd', { kind: 'edit', edit: { kind: 'touch', ttlMs: 1 } }],
+    ['thujb5f6imoqpgazra3bbx8lg4pgst0u', { kind: 'edit', edit: { kind: 'merge', patch } }],
+    ['thujb5f6imoqpgazra3b9kl2w88aomlu', { kind: 'edit', edit: { kind: 'merge', patch, create: true } }],
+    ['thujb5f6imoqpgazra3be68s7x5h6bns', { kind: 'edit', edit: { kind: 'increment-fields', steps: patch } }],
+  ])('is %s, as registers have stored it', (id, mutation) => {
+    expect(idOf('order-7', asking({ mutation }))).toBe(id);
   });
 
   it('is rejected for an idempotency key of no bytes, or of too many', async () => {

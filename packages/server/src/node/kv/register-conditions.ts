@@ -6,18 +6,16 @@
 
 import { parseEtags, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
-import { type RecordKey, recordKey, type StoreId } from '@meridian/core/base/ids';
+import type { StoreId } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
-import { type ChangeRequest, type Condition, versionsInCondition } from '@meridian/core/consensus/paxos/change';
+import { type Condition, versionsInCondition } from '@meridian/core/consensus/paxos/change';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { IdempotencyRecordRef } from '@meridian/core/consensus/transactions/transaction';
-import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
-import { type Edit, isLegacyEdit } from '@meridian/core/record/edits/edit';
+import { type Edit, hasShortFingerprint } from '@meridian/core/record/edits/edit';
 import type { Mutation } from '@meridian/core/record/mutation';
 import type { Hashes } from '../../ports/hash.ts';
-import type { Seal } from '../../ports/seal.ts';
 import type { PutValue } from '../service/key-values.ts';
 import type { WriteConditions } from '../service/request.ts';
 
@@ -26,8 +24,6 @@ const TAGS_MAX = 64;
 const IDEMPOTENCY_KEY_BYTES_MAX = 256;
 /** The length of a fingerprint: 12 characters. */
 const FINGERPRINT_LENGTH = REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH;
-/** The length, in characters, of the MAC at the end of a string that `Seal.seal` returns. */
-const MAC_LENGTH = 22;
 const utf8 = new TextEncoder();
 
 /**
@@ -118,42 +114,14 @@ export interface WriteContent {
   readonly condition: Condition;
 }
 
-interface Hashing {
-  readonly seal: Seal;
-  readonly hashes: Hashes;
-}
-
 /**
- * Computes the id to store for a request (`idempotencyId`), and the legacy ids under which an earlier attempt may have
- * been stored (`otherIds`). A legacy id depends on the namespace's id, which a restore changes, and on the cluster's
- * secret, which a rotation changes. So there is one for each pair of a namespace id and a secret (a `Seal`), current or
- * former.
+ * The id under which a register stores a request. It survives both a restore and a change of the cluster's secret.
+ * Unkeyed hashes suffice: a register compares the id only with its own requests, and anyone who could cause a collision
+ * there may write the key anyway.
  * @throws INVALID_PARAMETER
  */
-export function computeRequestIds(
-  { seal, hashes }: Hashing,
-  { id, formerIds = [] }: Pick<Namespace, 'id' | 'formerIds'>,
-  key: string,
-  idempotencyKey: string,
-  content: WriteContent,
-): Pick<ChangeRequest, 'idempotencyId' | 'otherIds'> {
-  const secretBasedIds = [id, ...formerIds.toReversed()].flatMap((namespace) =>
-    [seal, ...(seal.others ?? [])].map(
-      (signer) =>
-        computeLegacyRequestId({ seal: signer, hashes }, recordKey(namespace, key), idempotencyKey, content) as string,
-    ),
-  );
-  return {
-    idempotencyId: computeStableId(hashes, idempotencyKey, content),
-    otherIds: secretBasedIds.slice(0, OTHER_IDS_MAX),
-  };
-}
-
-/**
- * A request id that survives both a restore and a change of the cluster's secret. Unkeyed hashes suffice: a register
- * compares the id only with its own requests, and anyone who could cause a collision there may write the key anyway.
- */
-function computeStableId(hashes: Hashes, idempotencyKey: string, content: WriteContent): string {
+export function computeRequestId(hashes: Hashes, idempotencyKey: string, content: WriteContent): string {
+  validateIdempotencyKey(idempotencyKey);
   const digits = (text: string, length: number): string =>
     hashes.text(text).toString(36).padStart(length, '0').slice(-length);
   // One hash has too few digits, so the key is hashed twice, with different prefixes.
@@ -176,27 +144,10 @@ function parseTagVersion(tag: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-/**
- * The request id in the legacy format (release 0.4.0 and earlier), whose two hashes are keyed with the cluster's
- * secret. Returns `null` without an idempotency key.
- * @throws INVALID_PARAMETER
- */
-export function computeLegacyRequestId(
-  { seal, hashes }: Hashing,
-  key: RecordKey,
-  idempotencyKey: string | undefined,
-  content: WriteContent,
-): string | null {
-  if (idempotencyKey === undefined) return null;
-  const bytes = validateIdempotencyKey(idempotencyKey);
-  const keyText = macOf(seal, `request\0${key}`, bytes).slice(0, IDEMPOTENCY_KEY_LENGTH);
-  return keyText + macOf(seal, 'asked', utf8.encode(serializeRequest(hashes, content))).slice(0, FINGERPRINT_LENGTH);
-}
-
-/** Checks the length of an idempotency key, and returns its bytes. @throws INVALID_PARAMETER */
-function validateIdempotencyKey(idempotencyKey: string): Uint8Array {
-  const bytes = utf8.encode(idempotencyKey);
-  if (bytes.length > 0 && bytes.length <= IDEMPOTENCY_KEY_BYTES_MAX) return bytes;
+/** @throws INVALID_PARAMETER */
+function validateIdempotencyKey(idempotencyKey: string): void {
+  const { length } = utf8.encode(idempotencyKey);
+  if (length > 0 && length <= IDEMPOTENCY_KEY_BYTES_MAX) return;
   throw new MeridianError('INVALID_PARAMETER', `"Idempotency-Key" must have 1 to ${IDEMPOTENCY_KEY_BYTES_MAX} bytes.`, {
     parameter: 'Idempotency-Key',
   });
@@ -232,10 +183,6 @@ export function locateIdempotencyRecord(
   };
 }
 
-function macOf(seal: Seal, purpose: string, payload: Uint8Array): string {
-  return seal.seal(purpose, payload).slice(-MAC_LENGTH);
-}
-
 /**
  * The text from which a fingerprint is computed. Registers store fingerprints, so the text must be the same for every
  * retry, on every node and in every release.
@@ -252,20 +199,17 @@ function serializeRequest(hashes: Hashes, { mutation, condition }: WriteContent)
   return JSON.stringify([...commonParts, hashes.bytes(value.body).toString(16), value.contentType, ttlToHash(value)]);
 }
 
-/**
- * The parts of an edit (a partial update) that go into the fingerprint. An edit that release 0.3.0 supported
- * (`isLegacyEdit`) keeps the format of that release, because registers may still store such fingerprints.
- */
+/** The parts of an edit (a partial update) that go into the fingerprint. */
 function editPartsToHash(hashes: Hashes, edit: Edit): readonly (number | string | null | undefined)[] {
   const ttl = edit.ttlMs === null ? 'for ever' : edit.ttlMs;
   if (edit.kind === 'touch') return [ttl];
   if (edit.kind === 'increment')
-    return [isLegacyEdit(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, ttl];
+    return [hasShortFingerprint(edit) ? Number(edit.by) : String(edit.by), edit.min, edit.max, ttl];
   if (edit.kind === 'increment-fields') return [hashes.bytes(edit.steps).toString(16), ttl];
   const patch = hashes.bytes(edit.patch).toString(16);
   // `removeWith` is the string that removes a field in this patch, in place of `null`.
   const marker = edit.removeWith === undefined ? [] : [edit.removeWith];
-  return isLegacyEdit(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
+  return hasShortFingerprint(edit) ? [patch] : [patch, ttl, Number(edit.create === true), ...marker];
 }
 
 /** A put's TTL, as it goes into the fingerprint. `null` if the request names none. */

@@ -196,9 +196,9 @@ export class Tokens implements SessionService {
     }
     const decodedToken = this.#verifyAndDecode('session', text, readVector);
     const token = decodedToken && (this.#shortIds?.restore(decodedToken) ?? decodedToken);
-    // `seal.others` is set during a secret rotation. Skip the cache then: this token may be signed with the old secret,
+    // Skip the cache during a secret rotation: this token may be signed with the old secret,
     // and the response must carry one that is signed with the new secret.
-    if (token && !this.#seal.others) this.#cacheSession({ text, token });
+    if (token && !this.#seal.hasOtherSecrets) this.#cacheSession({ text, token });
     if (token) return token;
     const tokenTexts = text.split(',');
     if (tokenTexts.length === 1)

@@ -39,7 +39,6 @@ export function withDefaultTtl(edit: Edit, { defaultTtlSeconds }: Namespace): Ed
 export function rejectionIfExpired({ expiresAtMs }: PutValue, clock: WallClock): MeridianError | undefined {
   if (expiresAtMs === undefined || expiresAtMs > clock.wallMs()) return undefined;
   return invalidBody(
-    // Clients up to 0.5.0 recognize this rejection by its first words, so those must not change.
     'The time in "expiresAt" has passed, so the value would expire at once. Nothing was written. Send a "ttl" to give it a new TTL.',
     { reason: 'expired' },
   );

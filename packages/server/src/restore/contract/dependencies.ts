@@ -23,22 +23,12 @@ import type { RestoreRisk } from './restore-risk.ts';
 /**
  * A namespace's settings, and what the restored namespace inherits from the backed-up one:
  * - `formerGeneration`: its highest generation, a number that rises each time that the name is reused;
- * - `formerVersionBase`: a lower bound on new versions of its keys, so that versions never go back;
- * - `formerIds`: the ids that it has had, which are needed to recognize a retry from before the restore.
+ * - `formerVersionBase`: a lower bound on new versions of its keys, so that versions never go back.
  */
 export type RestoredSettings = NamespaceSettings & {
   readonly formerGeneration: number;
   readonly formerVersionBase?: number;
-  readonly formerIds?: readonly string[];
 };
-
-/** The cluster conditions that affect a restore, as seen by the queried node. */
-export interface ClusterCondition {
-  /** The unreachable regions, and the unreachable nodes of the other regions. */
-  readonly unreachable: readonly string[];
-  /** The nodes that run an older release, which restores values but not their metadata, such as idempotency keys. */
-  readonly olderReleaseNodes: readonly string[];
-}
 
 /** Options for a key listing that gives up instead of retrying. */
 export interface FailFastListing {
@@ -61,9 +51,8 @@ export interface RestoreCluster {
   list(namespace: string, quickly?: FailFastListing): AsyncIterable<LiveKey>;
   /** The number of stores per region. */
   regions(): Promise<ReadonlyMap<string, number>>;
-  condition(): Promise<ClusterCondition>;
-  /** Whether the cluster supports the namespace setting `localReads: home`, after an upgrade or from the start. */
-  supportsHomeReads(): Promise<boolean>;
+  /** The regions that the queried node cannot reach, and the unreachable nodes of the other regions. */
+  unreachable(): Promise<readonly string[]>;
   /** The store of the queried node. `bytesFree` is unknown if that store is an external database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */
@@ -180,11 +169,6 @@ export type Warning =
    * now. `former`: it brings back locks that were held at the time of the backup.
    */
   | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
-  /**
-   * These nodes run an older release, which restores values without their metadata. So a retried request may be applied
-   * again, and the increments of an unreachable region may count twice.
-   */
-  | { readonly kind: 'earlier-nodes'; readonly nodes: readonly string[] }
   /** The restored cluster could not resume a backup in its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 

@@ -48,8 +48,6 @@ export type RestoreRejection =
   | { readonly kind: 'cluster-open' }
   /** A token of the backup has a role that neither the backup nor the cluster has. */
   | { readonly kind: 'no-such-role'; readonly token: string; readonly role: string }
-  /** The namespace has `localReads: home`, which the cluster supports only after an upgrade. */
-  | { readonly kind: 'needs-upgrade'; readonly namespace: string }
   | { readonly kind: 'name-taken'; readonly namespace: string }
   | { readonly kind: 'no-live-namespace'; readonly namespace: string }
   /** These namespaces have keys. The keys of those in `written` certainly did not come from a restore. */

@@ -1,24 +1,20 @@
 import { expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
-import { clusterConditionWarnings, lockWarnings } from './consequences.ts';
+import { lockWarnings, unreachableWarnings } from './consequences.ts';
 
 const AWAY = { kind: 'away', away: ['eu'], namespaces: ['shop'] };
-const EARLIER = { kind: 'earlier-nodes', nodes: ['ap-1'] };
 const KEYS = { kind: 'keys', prefix: '', replace: false } as const;
 const shop = (mode: string, expiring = 0) => [
   { expiring, from: stub<BackupNamespace>({ name: 'shop', definition: { mode } }) },
 ];
 
 it.each([
-  [{ kind: 'namespace' }, 'eventual', [{ ...AWAY, isReplaced: true }]],
-  [{ kind: 'namespace' }, 'strong', [AWAY, EARLIER]],
-  [KEYS, 'eventual', [{ ...AWAY, isReplaced: false }, EARLIER]],
-  [{ kind: 'copy' }, 'strong', [EARLIER]],
-] as const)('a restore of %j in mode %s warns of what its clients will notice', (way, mode, warnings) => {
-  expect(clusterConditionWarnings(way, shop(mode), { unreachable: ['eu'], olderReleaseNodes: ['ap-1'] })).toMatchObject(
-    warnings,
-  );
+  [{ kind: 'namespace' }, [{ ...AWAY, isReplaced: true }]],
+  [KEYS, [{ ...AWAY, isReplaced: false }]],
+  [{ kind: 'copy' }, []],
+] as const)('a restore of %j warns of what clients in an unreachable region will notice', (way, warnings) => {
+  expect(unreachableWarnings(way, shop('eventual'), ['eu'])).toMatchObject(warnings);
 });
 
 it.each([

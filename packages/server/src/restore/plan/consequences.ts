@@ -1,10 +1,9 @@
-import type { ClusterCondition, RestoreCluster, Warning } from '../contract/dependencies.ts';
+import type { RestoreCluster, Warning } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
 /*
- * Warnings about a restore's effects on clients that keep running: they may lose locks, go on using the old data in an
- * unreachable region, or have a retry applied twice. No restore can prevent that, so the operator is warned before the
- * first change.
+ * Warnings about a restore's effects on clients that keep running: they may lose locks, or go on using the old data in
+ * an unreachable region. No restore can prevent that, so the operator is warned before the first change.
  */
 
 /**
@@ -15,24 +14,6 @@ type RestoreMode =
   | { readonly kind: 'keys'; readonly prefix: string; readonly replace: boolean };
 /** `from` is the namespace as the backup has it. */
 type Namespaces = readonly { readonly from: BackupNamespace }[];
-
-/**
- * The warnings that follow from the cluster's current health and releases (`condition`). There are none if the restore
- * is planned without a cluster, in which case `condition` is `undefined`.
- */
-export function clusterConditionWarnings(
-  mode: RestoreMode,
-  namespaces: Namespaces,
-  condition: ClusterCondition | undefined,
-): readonly Warning[] {
-  const warnings = [...unreachableWarnings(mode, namespaces, condition?.unreachable ?? [])];
-  // Nodes of an older release restore values without their metadata. A retried request may then be applied again, and
-  // the increments of an unreachable region may count twice.
-  const nodes = condition?.olderReleaseNodes ?? [];
-  if (nodes.length > 0 && (namespaces.some(isStrong) || mode.kind === 'keys'))
-    warnings.push({ kind: 'earlier-nodes', nodes });
-  return warnings;
-}
 
 /**
  * Warns that a restore replaces the locks that clients hold now (`held`), and brings back the locks in the backup

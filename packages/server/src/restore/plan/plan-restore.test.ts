@@ -25,7 +25,7 @@ const cluster = stub<RestoreCluster>({
       ['us', 1],
       ['eu', 2],
     ]),
-  condition: async () => ({ unreachable: [], olderReleaseNodes: [] }),
+  unreachable: async () => [],
 });
 
 /** Plans a restore from a copy of us-1 in a target of `region`, and checks that no data is left in the scratch directory. */
@@ -79,18 +79,6 @@ describe('the plan of a restore', () => {
     expect((await planOf([PRIVATE], wanted, { cluster: { ...cluster, settingsOf } })).namespaces).toMatchObject([
       { placement: { us: 1 }, keepsPlacement: true, newRegions: [], changes },
     ]);
-  });
-
-  it.each<WantedRestore>([
-    { kind: 'all' },
-    { kind: 'namespace', namespace: 'users' },
-    { kind: 'copy', namespace: 'users', prefix: '', as: 'new' },
-  ])('is rejected if the cluster cannot read at home yet: %j', async (wanted) => {
-    const rows = [PRIVATE, namespaceRow('users', { mode: 'strong', localReads: 'home' })];
-    const planIf = (can: boolean) =>
-      planOf(rows, wanted, { cluster: { ...cluster, supportsHomeReads: async () => can } });
-    await expect(planIf(false)).rejects.toMatchObject({ rejection: { kind: 'needs-upgrade', namespace: 'users' } });
-    expect((await planIf(true)).namespaces.at(-1)?.from.name).toBe('users');
   });
 
   it.each([

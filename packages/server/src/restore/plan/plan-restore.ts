@@ -15,7 +15,7 @@ import type { RestoreCluster } from '../contract/dependencies.ts';
 import { RestoreRejected } from '../contract/restore-errors.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 import { type BackupContents, type BackupSource, ensureRestorePointExists, readBackup } from '../read/read-backup.ts';
-import { clusterConditionWarnings, lockWarnings } from './consequences.ts';
+import { lockWarnings, unreachableWarnings } from './consequences.ts';
 import { checkAlreadyRestored, findOccupiedNamespaces, type OccupiedPolicy } from './occupied-namespaces.ts';
 import type { PlanContext, PlannedNamespace, RestorePlan, SkippedNamespace, WantedRestore } from './restore-plan.ts';
 import {
@@ -65,7 +65,6 @@ export async function planRestore(
       wanted.kind === 'all'
         ? await chooseNamespacesForFullRestore(wanted, read, occupied, cluster, source.nowMs)
         : { chosen: wanted.kind === 'none' ? [] : [await read.findNamespace(wanted.namespace)], skipped: [] };
-    if (cluster && wanted.kind !== 'keys') await ensureSettingsSupported(chosen, cluster);
     for (const from of chosen) {
       await warnOfPartialTransactions(wanted, from, rows, context);
       const into = wanted.kind === 'copy' ? wanted.as : from.name;
@@ -90,10 +89,9 @@ export async function planRestore(
       tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
     };
     if (withAccess && roleNames) ensureTokenRolesExist(access, roleNames);
-    // Warn of problems in the cluster's current state, such as unreachable nodes.
-    const condition = await cluster?.condition();
+    const unreachable = (await cluster?.unreachable()) ?? [];
     const locks = await lockWarnings(wanted, namespaces, cluster);
-    for (const warning of [...clusterConditionWarnings(wanted, namespaces, condition), ...locks])
+    for (const warning of [...unreachableWarnings(wanted, namespaces, unreachable), ...locks])
       await observer.warn(warning);
     return {
       wanted,
@@ -102,7 +100,7 @@ export async function planRestore(
       skipped,
       access,
       withAccess,
-      unreachable: condition?.unreachable ?? [],
+      unreachable,
       rows,
     };
   } catch (error) {
@@ -116,12 +114,6 @@ async function ensureDestination(wanted: WantedRestore, cluster: RestoreCluster)
     throw new RestoreRejected({ kind: 'name-taken', namespace: wanted.as });
   if (wanted.kind === 'keys' && !(await cluster.settingsOf(wanted.namespace)))
     throw new RestoreRejected({ kind: 'no-live-namespace', namespace: wanted.namespace });
-}
-
-async function ensureSettingsSupported(chosen: readonly BackupNamespace[], cluster: RestoreCluster): Promise<void> {
-  const homeReadNamespace = chosen.find(({ definition }) => definition.localReads === 'home');
-  if (homeReadNamespace && !(await cluster.supportsHomeReads()))
-    throw new RestoreRejected({ kind: 'needs-upgrade', namespace: homeReadNamespace.name });
 }
 
 /**

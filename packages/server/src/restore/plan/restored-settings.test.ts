@@ -39,7 +39,7 @@ it.each([
   ],
   [
     { mode: 'strong', localReads: ['eu', 'mars'] },
-    { mode: 'strong', localReads: ['eu'], formerIds: ['shop.1'] },
+    { mode: 'strong', localReads: ['eu'] },
   ],
   [{ mode: 'strong', localReads: 'home' }, { localReads: 'home' }],
   [{ mode: 'strong', localReads: ['mars'] }, { localReads: 'none' }],

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NamespaceSettings } from '@meridian/client/api/types';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
-import { FORMER_IDS_MAX } from '@meridian/core/cluster/placement/namespace';
 import { API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placement/namespace-settings';
 import type { RestoredSettings } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
@@ -65,7 +64,7 @@ export function newRegions(before: Placement, after: Placement, regions: StoreCo
  * The settings that a namespace had, with this placement. Regions that the cluster lacks are removed from `localReads`.
  */
 export function restoredSettings(
-  { id, definition }: BackupNamespace,
+  { definition }: BackupNamespace,
   placement: Placement,
   regions: StoreCountByRegion,
 ): RestoredSettings {
@@ -85,9 +84,7 @@ export function restoredSettings(
     // The restored namespace continues from the backed-up one:
     // - A generation counts the reuses of a name. `lastGeneration` is the highest one that was ever used.
     // - `versionBase` is a lower bound on new key versions, so that versions never go back.
-    // - `formerIds` are the namespace's earlier ids, which are needed to recognize a retry from before a restore.
     formerGeneration: definition.lastGeneration ?? definition.generation,
     ...(definition.versionBase === undefined ? {} : { formerVersionBase: definition.versionBase }),
-    ...(mode === 'strong' ? { formerIds: [...(definition.formerIds ?? []), id].slice(-FORMER_IDS_MAX) } : {}),
   };
 }

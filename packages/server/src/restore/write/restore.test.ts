@@ -38,8 +38,7 @@ class Scene {
     list: () => Readable.from([]),
     hasKeys: async () => true,
     regions: async () => new Map([['us-east', 1]]),
-    condition: async () => ({ unreachable: [], olderReleaseNodes: [] }),
-    supportsHomeReads: async () => true,
+    unreachable: async () => [],
     store: async () => ({ name: 'us-1', bytesFree: undefined }),
     prepareNamespace: async (name) => {
       this.#change(`prepare ${name}`);
@@ -204,20 +203,17 @@ describe('a restore whose node fails', () => {
 
 it('warns once of each region that is away, also if it has gone during the restore', async () => {
   const scene = new Scene();
-  scene.cluster.condition = async () => ({
-    unreachable: scene.steps.includes('confirm') ? ['eu', 'ap'] : ['eu'],
-    olderReleaseNodes: [],
-  });
+  scene.cluster.unreachable = async () => (scene.steps.includes('confirm') ? ['eu', 'ap'] : ['eu']);
   await scene.run(WHOLE);
   expect(scene.warnings).toMatchObject([{ away: ['eu'] }, { away: ['ap'] }]);
 });
 
-it('is done, with a warning, if the cluster can neither tell its condition nor resume a backup afterwards', async () => {
+it('is done, with a warning, if the cluster can neither tell what is unreachable nor resume a backup afterwards', async () => {
   const scene = new Scene();
   scene.cluster.hasKeys = async () => false;
   scene.cluster.resumeBackups = async () => ['It is full.'];
   scene.before = () => {
-    scene.cluster.condition = () => Promise.reject(away());
+    scene.cluster.unreachable = () => Promise.reject(away());
   };
   await scene.run({ kind: 'all' });
   expect(scene.warnings).toEqual([{ kind: 'not-continued', problem: 'It is full.' }]);

@@ -85,7 +85,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
       if (caveat.namespace === planned.from.name) await context.observer.warn(caveatAfterRestore(caveat));
   }
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
-  const { unreachable = [] } = await cluster.condition().catch(() => ({ unreachable: undefined }));
+  const unreachable = await cluster.unreachable().catch(() => []);
   const newlyUnreachable = unreachable.filter((regionOrNode) => !plan.unreachable.includes(regionOrNode));
   for (const warning of unreachableWarnings(wanted, plan.namespaces, newlyUnreachable))
     await context.observer.warn(warning);

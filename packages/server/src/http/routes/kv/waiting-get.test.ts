@@ -21,12 +21,6 @@ it('keeps an older version, its tag and its context from a read that waits', asy
   ]);
 });
 
-it('knows the tags that release 0.4.0 gave out', async () => {
-  await opened.put('/kv/k', { value: 1 });
-  const released = `"${String((await opened.call('GET', '/kv/k')).headers['meridian-context']).slice(-20)}"`;
-  expect((await opened.call('GET', '/kv/k?wait=0ms', { headers: { 'if-none-match': released } })).statusCode).toBe(304);
-});
-
 it.each([
   ['created', false, 'PUT', 200],
   ['changed', true, 'PUT', 200],

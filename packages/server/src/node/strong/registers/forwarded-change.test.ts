@@ -23,7 +23,7 @@ it.each<Condition>([
   { kind: 'seen', version: 3, orRemoved: true },
   { kind: 'versions', versions: [3, 4] },
 ])('a change with the condition %j arrives whole', (condition) => {
-  const change = request({ condition, ttlMs: 5, session: SESSION, idempotencyId: 'id', otherIds: ['former'] });
+  const change = request({ condition, ttlMs: 5, session: SESSION, idempotencyId: 'id' });
   const [call, extras] = encodeChangeCall(
     'shop.1\0key' as RecordKey,
     { ...change, past: value(2, { requests: [applied('old', 1)] }) },

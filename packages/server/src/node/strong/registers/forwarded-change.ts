@@ -9,13 +9,7 @@ import { type ChangeRequest, type Condition, versionsInCondition } from '@meridi
 import type { ClientWrite } from '@meridian/core/consensus/paxos/client-writes';
 import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import { CHANGE, type ChangeCall, type EditedChangeResult } from '@meridian/core/protocol/calls';
-import {
-  EXTRA,
-  type Extras,
-  otherRequestIds,
-  readExtraField,
-  sentClientWrite,
-} from '@meridian/core/protocol/extra-fields';
+import { EXTRA, type Extras, readExtraField, sentClientWrite } from '@meridian/core/protocol/extra-fields';
 import type { Request } from '@meridian/core/protocol/messages';
 import { mutationFromWire, mutationToWire } from '@meridian/core/protocol/mutation-entries';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
@@ -30,14 +24,13 @@ export function encodeChangeCall(
   proposed: ChangeRequest,
   versionBase: number,
 ): readonly [ChangeCall, Extras] {
-  // A retry is recognized by `idempotencyId`, by `otherIds` (its forms in older releases), or by `clientWrite`.
+  // A retry is recognized by `idempotencyId` or by `clientWrite`.
   // `past` is set by a restore: the key's version and applied requests in the backup.
-  const { idempotencyId, otherIds, mutation, session, condition, past, clientWrite } = proposed;
+  const { idempotencyId, mutation, session, condition, past, clientWrite } = proposed;
   // The second argument is only for the last step of a read-modify-write, which this write is not.
   const { body, contentType, ttlMs, extras: mutationExtras } = mutationToWire(mutation, undefined);
   const [entries, versions] = [vectorToWire(session), versionsToWire(condition)];
   const extras: Extras = [
-    ...(otherIds ? [[EXTRA.otherIds, otherIds] as const] : []),
     ...mutationExtras,
     ...(clientWrite ? [clientWriteExtra(clientWrite)] : []),
     ...(versionBase > 0 ? [[EXTRA.versionBase, versionBase] as const] : []),
@@ -52,7 +45,6 @@ export function decodeChangeCall(message: Request, call: ChangeCall): ChangeRequ
   // A forwarded create is decoded as a put. That is safe, because its condition already requires the key to be absent.
   const { mutation } = mutationFromWire(message, { body, contentType, ttlMs }, 'put');
   const condition = conditionFromWire(kind, versions);
-  const otherIds = readExtraField(message, EXTRA.otherIds, otherRequestIds);
   const versionBase = readExtraField(message, EXTRA.versionBase, wholeNumber);
   const sentPast = readExtraField(message, EXTRA.restoredMetadata, bytes);
   const past = (sentPast && decodeRegisterValue(sentPast)) ?? undefined;
@@ -61,7 +53,6 @@ export function decodeChangeCall(message: Request, call: ChangeCall): ChangeRequ
     condition,
     session: vectorFromWire(session),
     idempotencyId,
-    otherIds,
     versionBase,
     past,
     clientWrite: clientWriteIn(message),

@@ -26,7 +26,7 @@ it.each([
   {
     isForUpdate: false,
     isOnlyRepeat: true,
-    overflowingIds: ['id'],
+    overflowingId: 'id',
     idempotencyRecord: { key: 'record', id: 'request' },
   },
 ])('a transaction arrives with all its steps and options (%#)', (options) => {

@@ -63,12 +63,12 @@ export function encodeTransactCall(
 }
 
 /**
- * Encodes the optional fields of a transaction. `overflowingIds` are the request ids of a single-key write that runs as
+ * Encodes the optional fields of a transaction. `overflowingId` is the request id of a single-key write that runs as
  * a transaction, because its register has no room for another idempotency key. `readOnlyKeys` are the keys that the
  * client has no permission to change.
  */
-export function encodeTransactExtras({ readOnlyKeys, overflowingIds }: Transaction): Extras {
-  if (overflowingIds) return [[EXTRA.otherIds, overflowingIds]];
+export function encodeTransactExtras({ readOnlyKeys, overflowingId }: Transaction): Extras {
+  if (overflowingId) return [[EXTRA.otherIds, [overflowingId]]];
   return readOnlyKeys ? [[EXTRA.readOnlyKeys, readOnlyKeys]] : [];
 }
 
@@ -91,12 +91,12 @@ export function decodeTransactCall(
   });
   const idempotencyRecord = sentIdempotencyRecord ? decodeIdempotencyRecord(sentIdempotencyRecord) : undefined;
   const readOnlyKeys = readExtraField(message, EXTRA.readOnlyKeys, sentReadOnlyKeys);
-  const overflowingIds = readExtraField(message, EXTRA.otherIds, otherRequestIds);
+  const overflowingId = readExtraField(message, EXTRA.otherIds, otherRequestIds)?.[0];
   return {
     steps,
     session: vectorFromWire(session),
     idempotencyRecord,
-    overflowingIds,
+    overflowingId,
     isForUpdate,
     readOnlyKeys,
     isOnlyRepeat,

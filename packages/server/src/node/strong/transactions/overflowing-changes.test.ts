@@ -8,7 +8,6 @@ const PROPOSED = {
   mutation: { kind: 'delete' },
   condition: {},
   idempotencyId: 'i'.repeat(32),
-  otherIds: ['older'],
 } as const;
 
 /** A key whose register has no room at first, and whose transactions end with `outcome`. */
@@ -48,9 +47,9 @@ it.each([
     const { write, run } = fullKey(outcome);
     expect(await write()).toMatchObject(verdict);
     const { mutation, condition, idempotencyId } = PROPOSED;
-    const { steps, overflowingIds, isOnlyRepeat } = run.mock.calls[0]![0];
+    const { steps, overflowingId, isOnlyRepeat } = run.mock.calls[0]![0];
     expect(steps).toEqual([{ key: 'a', action: mutation, condition }]);
-    expect([overflowingIds, isOnlyRepeat]).toEqual([[idempotencyId, 'older'], false]);
+    expect([overflowingId, isOnlyRepeat]).toEqual([idempotencyId, false]);
   },
 );
 

@@ -5,7 +5,6 @@ import type { ChangeRequest } from '@meridian/core/consensus/paxos/change';
 import type { Verdict, VerdictKind } from '@meridian/core/consensus/paxos/verdict';
 import { overflowRecordPrefixFor } from '@meridian/core/consensus/transactions/idempotency-records';
 import type { StepResult, Transaction } from '@meridian/core/consensus/transactions/transaction';
-import { OTHER_IDS_MAX } from '@meridian/core/protocol/extra-fields';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { RunningRequest } from '../../runtime/deadline.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -77,20 +76,16 @@ export class OverflowingChanges {
     return { verdict: { ...verdict, seen: EMPTY_VECTOR }, served };
   }
 
-  #transactionOf(
-    key: string,
-    { mutation, condition, session, idempotencyId, otherIds = [] }: IdempotentChange,
-  ): Transaction {
+  #transactionOf(key: string, { mutation, condition, session, idempotencyId }: IdempotentChange): Transaction {
     // `idempotencyId` is a hash of the idempotency key, which names the record, followed by a hash of the request.
-    // `otherIds` are the ids under which earlier releases may have stored the same request. If the register lists any
-    // of the `overflowingIds`, it has already applied the change, and the transaction writes nothing.
+    // If the register lists the `overflowingId`, it has already applied the change, and the transaction writes nothing.
     const name =
       overflowRecordPrefixFor(this.#context.hashes.text(key)) + idempotencyId.slice(0, IDEMPOTENCY_KEY_LENGTH);
     return {
       steps: [{ key, action: mutation, condition }],
       session,
       idempotencyRecord: { key: name, id: idempotencyId.slice(IDEMPOTENCY_KEY_LENGTH) },
-      overflowingIds: [idempotencyId, ...otherIds].slice(0, OTHER_IDS_MAX),
+      overflowingId: idempotencyId,
       isForUpdate: false,
       isOnlyRepeat: false,
     };
