@@ -1,13 +1,12 @@
 // The console's root component: login, navigation, and the views that the user's permissions allow.
 
 import type { NamespaceInfo } from '@meridian/client/api/types';
-import { ALL_GRANTS } from '@meridian/core/cluster/access/grants';
 import type { ComponentChildren, VNode } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
 import { Backups } from './backups.tsx';
 import { Connection } from './connection.ts';
 import { VIEWS, type View } from './console-location.ts';
-import { failureText, isForbiddenOrUnsupported, needsToken } from './failure.ts';
+import { failureText, needsToken } from './failure.ts';
 import { HotKeys } from './hot-keys.tsx';
 import { KeysView } from './keys/keys.tsx';
 import { Login } from './login.tsx';
@@ -49,13 +48,7 @@ interface Access {
 
 async function fetchAccess(connection: Connection): Promise<Access> {
   const client = connection.client();
-  // During an upgrade, a load balancer may route to a node of the previous release, which lacks this
-  // route. Assume all permissions then: the node itself rejects what is not allowed.
-  const grantsRequest = client.grants().catch((error: unknown) => {
-    if (!isForbiddenOrUnsupported(error)) throw error;
-    return ALL_GRANTS;
-  });
-  const [grants, namespaces] = await Promise.all([grantsRequest, client.namespaces()]);
+  const [grants, namespaces] = await Promise.all([client.grants(), client.namespaces()]);
   return { permissions: userPermissionsOf(grants), namespaces };
 }
 

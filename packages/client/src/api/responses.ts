@@ -6,12 +6,12 @@
 export interface HealthAnswer {
   readonly status: 'ok' | 'degraded' | 'stopping';
   /** `serving`, or the reason that the node is not, such as `catching-up`. */
-  readonly state?: string;
+  readonly state: string;
   readonly node: string;
   readonly region: string;
   readonly version: string;
   /** False if the node does not compress values, because its Node.js runtime lacks zstd. */
-  readonly canPack?: boolean;
+  readonly canPack: boolean;
   readonly uptimeSeconds: number;
   readonly store: {
     readonly id: string;
@@ -19,7 +19,7 @@ export interface HealthAnswer {
     readonly engine: string;
     readonly sequence: number;
     readonly keys: number | null;
-    readonly records?: number | null;
+    readonly records: number | null;
     readonly bytesUsed: number | null;
     readonly bytesFree: number | null;
     readonly isFilled: boolean;
@@ -125,8 +125,8 @@ export interface HealthAnswer {
     readonly ageSeconds: number | null;
     readonly problem: string | null;
   }[];
-  /** This node's background jobs since it started. Nodes before 0.7.0 report none. */
-  readonly jobs?: readonly {
+  /** This node's background jobs since it started. */
+  readonly jobs: readonly {
     readonly name: string;
     readonly state: 'idle' | 'running' | 'waiting' | 'failing';
     /** The number of pending items. The kind of item depends on the job. */
@@ -189,20 +189,20 @@ export interface RegionStatus {
     readonly lagMs: number | null;
     readonly keys: number | null;
     readonly bytes: number | null;
-    readonly load?: {
+    readonly load: {
       readonly cpuPercent: number | null;
       readonly memoryBytes: number | null;
       readonly bytesFree: number | null;
       readonly operationsPerSecond: number | null;
     } | null;
-    readonly engine?: string | null;
-    readonly cache?: {
+    readonly engine: string | null;
+    readonly cache: {
       /** Reads that the cache could have served, including those that bypassed it. */
       readonly reads: number;
       readonly hits: number;
       readonly hitRate: number | null;
     } | null;
-    readonly state?: string | null;
+    readonly state: string | null;
     /** Problems on the node that need an operator's attention, such as a full disk or a wrong clock. One phrase per problem. */
     readonly problems: readonly string[];
     /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
@@ -257,7 +257,7 @@ export interface MachineFigures {
   /** The node's own clock. */
   readonly clockMs: number;
   readonly syncMs: number | null;
-  readonly cpu?: {
+  readonly cpu: {
     /** The number of CPU cores available to the node. */
     readonly cores: number;
     /** The number of idle cores. */
@@ -270,9 +270,9 @@ export interface MachineFigures {
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
   /** Whether the cluster file sets `emptyNodesWait`. */
-  readonly emptyNodesWait?: boolean;
+  readonly emptyNodesWait: boolean;
   /** Redis commands that ran non-atomically, in several parts. */
-  readonly nonAtomic?: readonly {
+  readonly nonAtomic: readonly {
     readonly namespace: string;
     readonly command: string;
     readonly count: number;
@@ -468,8 +468,8 @@ export interface LayoutInfo {
       readonly peer: string;
     }[];
   }[];
-  /** Changes of namespaces, tokens and the layout need a majority of these stores. Since 0.11.0. */
-  readonly voters?: readonly string[];
+  /** Changes of namespaces, tokens and the layout need a majority of these stores. */
+  readonly voters: readonly string[];
   readonly retired: readonly {
     readonly store: string;
     /** For display, and to choose among concurrent values. */
@@ -512,8 +512,8 @@ export interface LayoutChange {
 }
 
 export interface LayoutPlan {
-  /** A human-readable summary: whether data would move, and how to start the change. Since 0.8.0. */
-  readonly summary?: string;
+  /** A human-readable summary: whether data would move, and how to start the change. */
+  readonly summary: string;
   /** The layout version that the plan is based on. */
   readonly version: number;
   /** The store whose contents all key and byte counts are estimated from. */
@@ -521,7 +521,7 @@ export interface LayoutPlan {
   /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
   readonly incompleteStores?: readonly string[];
   /** The stores that vote on the metadata, before and after the change. Since 0.11.0. */
-  readonly voters?: {
+  readonly voters: {
     readonly before: readonly string[];
     readonly after: readonly string[];
     /** The voters with `"voting": "balanced"`. */
@@ -725,8 +725,7 @@ export interface BackupStatus {
   readonly missing: readonly string[];
   /** Namespaces not covered by any target in the cluster file. */
   readonly uncovered: readonly string[];
-  /** Omitted by nodes of 0.7.0 and earlier. */
-  readonly targets?: readonly {
+  readonly targets: readonly {
     readonly target: string;
     readonly restorableAtMs: number | null;
     /** Namespaces for which too few stores are known to have a copy. */

@@ -1,6 +1,17 @@
 import { expect, it } from 'vitest';
 import { accessLines, attentionLines, type ClusterStatus, concernsOf } from './attention.ts';
 
+const HEALTH = {
+  problems: [],
+  nearQuota: [],
+  jobs: [],
+  endingTokens: [],
+  upgrade: { isFinished: true },
+  layout: { phase: 'stable', differingNodes: [], retired: [], oldCopies: [] },
+  removal: { waitingFor: [] },
+};
+const NODE = { problems: [], troubledLinks: [] };
+
 /** The concerns of two regions with one node each, after these changes to the health and to the nodes. */
 function concerns(changes: {
   readonly health?: object;
@@ -10,9 +21,9 @@ function concerns(changes: {
   const regions = (['us', 'eu'] as const).map((name) => ({
     name,
     reachable: true,
-    nodes: [{ name: `${name}-1`, store: `${name}-1`, reachable: true, keys: 1, ...changes[name] }],
+    nodes: [{ ...NODE, name: `${name}-1`, store: `${name}-1`, reachable: true, keys: 1, ...changes[name] }],
   }));
-  const health = { node: 'us-1', version: '9', nearQuota: [], ...changes.health };
+  const health = { ...HEALTH, node: 'us-1', version: '9', ...changes.health };
   return concernsOf({ health, regions } as unknown as ClusterStatus, 120_000).map(
     ({ severity, text }) => `${severity}: ${text}`,
   );
@@ -33,8 +44,11 @@ it.each([
   ],
   [{ us: link('eu-1', 899) }, /^warning: the link from us to eu has been full for 14 min 59 s$/],
   [{ us: link('eu-1', 900) }, /^failure: the link from us to eu has been full/],
-  [{ health: { layout: { differingNodes: ['eu-1'], retired: [] } } }, /^failure: the cluster file of eu-1 has other/],
-  [{ health: { layout: { differingNodes: [], retired: ['ap-1'] } } }, /^warning: retired: ap-1$/],
+  [
+    { health: { layout: { ...HEALTH.layout, differingNodes: ['eu-1'] } } },
+    /^failure: the cluster file of eu-1 has other/,
+  ],
+  [{ health: { layout: { ...HEALTH.layout, retired: ['ap-1'] } } }, /^warning: retired: ap-1$/],
   [{ health: removal(0) }, /^warning: us-1 keeps 2 deleted .* for 2 min 00 s$/],
   [{ health: removal(0), eu: { reachable: false } }, /if it is lost: meridian layout retire eu-1$/],
   [{ health: { nearQuota: [{ name: 'shop', bytes: 999, quotaBytes: 1_000 }] } }, /^warning: .* shop uses 99%/],
@@ -50,11 +64,12 @@ it('has no line for a short wait of deleted keys, or for a network partition tha
 it('groups the nodes by what the operator does about their states', () => {
   const states = { a: 'shut-out', b: 'starting', c: 'disk-full', d: 'verifying', e: 'future', f: 'refused' };
   const nodes = Object.entries(states).map(([name, state]) => ({
+    ...NODE,
     name,
     state,
     problems: name === 'c' ? ['no space'] : [],
   }));
-  const status = { health: { node: 'a', nearQuota: [] }, regions: [{ nodes }] } as unknown as ClusterStatus;
+  const status = { health: { ...HEALTH, node: 'a' }, regions: [{ nodes }] } as unknown as ClusterStatus;
   expect(attentionLines(status, 0, (_look, text) => text)).toEqual([
     'e is in the state "future"',
     'Wait: b is in the state "starting"',

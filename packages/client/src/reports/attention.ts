@@ -56,7 +56,7 @@ function problemConcerns({ health, regions }: ClusterStatus): Concern[] {
   // Adds the queried node if it is not in the layout, and therefore in no region.
   const queriedNode = nodes.some(({ name }) => name === health.node)
     ? []
-    : [{ name: health.node, state: health.state, problems: health.problems ?? [] }];
+    : [{ name: health.node, state: health.state, problems: health.problems }];
   return [...queriedNode, ...nodes]
     .sort((one, other) => stateGroupIndex(one.state) - stateGroupIndex(other.state))
     .flatMap(({ name, state, problems }) => nodeConcerns(name, state, problems));
@@ -114,7 +114,7 @@ function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const relayByPair = new Map<string, string>();
   const saturatedSecondsByDirection = new Map<string, number>();
   for (const { name, troubledLinks } of regions.flatMap(({ nodes }) => nodes))
-    for (const { to, via, fullForSeconds } of troubledLinks ?? []) {
+    for (const { to, via, fullForSeconds } of troubledLinks) {
       if (via !== null) relayByPair.set([name, to].sort().join(' and '), via);
       const regionsDiffer = regionOf.get(name) !== regionOf.get(to);
       const direction = [name, to].map((node) => (regionsDiffer && regionOf.get(node)) || node).join(' to ');
@@ -138,7 +138,7 @@ function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
 }
 
 function upgradeConcerns({ upgrade, version }: Health): Concern[] {
-  if (!upgrade || upgrade.isFinished) return [];
+  if (upgrade.isFinished) return [];
   const text =
     upgrade.waitingFor.length > 0
       ? `upgrade to ${version}: ${upgrade.waitingFor.join(', ')} cannot be reached or runs an earlier version`
@@ -147,8 +147,7 @@ function upgradeConcerns({ upgrade, version }: Health): Concern[] {
 }
 
 function layoutConcerns(health: Health): Concern[] {
-  if (!health.layout) return [];
-  const { differingNodes, retired, oldCopies = [] } = health.layout;
+  const { differingNodes, retired, oldCopies } = health.layout;
   const change = healthChangeText(health);
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
@@ -180,7 +179,7 @@ function garbageCollectionConcerns({ health, regions }: ClusterStatus, nowMs: nu
   const { removal, node } = health;
   const isReachable = (store: string) =>
     regions.some(({ nodes }) => nodes.some((one) => one.store === store && one.reachable));
-  const longWaits = removal?.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= REPORTED_WAIT_MS_MIN) ?? [];
+  const longWaits = removal.waitingFor.filter(({ sinceMs }) => nowMs - sinceMs >= REPORTED_WAIT_MS_MIN);
   return longWaits.map(({ store, keys, bytes, sinceMs }) => {
     const advice = isReachable(store) ? '' : `; if it is lost: meridian layout retire ${store}`;
     const what = `${countText(keys)} deleted or expired keys (${bytesText(bytes)})`;
@@ -189,7 +188,7 @@ function garbageCollectionConcerns({ health, regions }: ClusterStatus, nowMs: nu
   });
 }
 
-function jobConcerns({ node, jobs = [] }: Health): Concern[] {
+function jobConcerns({ node, jobs }: Health): Concern[] {
   return jobs
     .filter(({ isBehind }) => isBehind)
     .map(({ name, lagMs }) =>
@@ -206,7 +205,7 @@ function quotaConcerns({ nearQuota }: Health): Concern[] {
 }
 
 /** Reports unencrypted peer links, and tokens that expire soon. */
-function securityConcerns({ node, hasUnencryptedLinks, endingTokens = [] }: Health, nowMs: number): Concern[] {
+function securityConcerns({ node, hasUnencryptedLinks, endingTokens }: Health, nowMs: number): Concern[] {
   const links = `${node} may send data to other nodes unencrypted: start all nodes with --peer-tls require`;
   return [
     ...(hasUnencryptedLinks ? [links] : []),
@@ -241,8 +240,8 @@ export function isWell(node: NodeStatus): boolean {
   return node.reachable && problemsOf(node).length === 0;
 }
 
-/** A node's problems. Nodes before 0.3.0 report only that their store does not respond. */
+/** A node's problems. Its store may have failed to respond before the node has reported a problem. */
 export function problemsOf(node: NodeStatus): readonly string[] {
-  if (node.problems?.length) return node.problems;
+  if (node.problems.length > 0) return node.problems;
   return isWithoutStore(node) ? ['its store does not respond'] : [];
 }

@@ -64,10 +64,7 @@ export function changeText(change: ChangeState & Pick<LayoutChange, 'step' | 'st
   return `step ${change.step} of ${change.steps}: ${phaseText(change)}${waiting && `, ${waiting}`}`;
 }
 
-/**
- * Like `changeText`, from a node's health report. Empty if no change is in progress, or the node's
- * release does not support layout changes.
- */
-export function healthChangeText({ layout }: Partial<Health>): string {
-  return layout?.phase === undefined || layout.phase === 'stable' ? '' : changeText(layout);
+/** Like `changeText`, from a node's health report. Empty if no change is in progress. */
+export function healthChangeText({ layout }: Health): string {
+  return layout.phase === 'stable' ? '' : changeText(layout);
 }

@@ -26,7 +26,7 @@ it.each([
 it.each(['us eu', 'eu us'])('a link to a region that nobody reaches is silent, in the order %s', (names) => {
   const regions = names.split(' ').map((name) => {
     const reachable = name === 'us';
-    return { name, reachable, nodes: [{ name, store: name, reachable, unreachable: ['eu'] }] };
+    return { name, reachable, nodes: [{ name, store: name, reachable, unreachable: ['eu'], troubledLinks: [] }] };
   });
   expect(deriveRegionLinks(regions as unknown as RegionStatus[], 'us')).toMatchObject([{ state: 'silent' }]);
 });

@@ -81,10 +81,10 @@ export function isRelaying({ ends, state }: Link, links: readonly Link[]): boole
   );
 }
 
-/** The saturated or relayed links from one region to another. 0.4.0 nodes report none. */
-function troubledLinks(from: RegionStatus, to: RegionStatus): NonNullable<NodeStatus['troubledLinks']> {
+/** The saturated or relayed links from one region to another. */
+function troubledLinks(from: RegionStatus, to: RegionStatus): NodeStatus['troubledLinks'] {
   return from.nodes
-    .flatMap((node) => node.troubledLinks ?? [])
+    .flatMap((node) => node.troubledLinks)
     .filter((link) => to.nodes.some(({ name }) => name === link.to));
 }
 

@@ -49,7 +49,7 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
   // Which kinds of request still work while some stores are unavailable.
   const abilities = error ? [] : assessAvailability(regions, namespaces, health.region);
-  const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems?.length > 0));
+  const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems.length > 0));
   const summary: Summary = error
     ? { tone: 'bad', text: failureText(error), detail: 'Showing the last known state.' }
     : summarizeCluster(regions, links, health, warnings.length > 0);

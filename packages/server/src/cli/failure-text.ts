@@ -6,9 +6,6 @@ import { escapeControls } from '@meridian/core/base/control-characters';
 import { isLoopback } from '../config/loopback.ts';
 import { CommandFailure, exitCodeOf } from './exit-codes.ts';
 
-/** The message with which nodes before 0.8.0 reject `localReads: home`. */
-const OLD_NODE_REJECTS_HOME = '"localReads" must be one of none, all.';
-
 /** The password in a URL, with the user before it. The word `password` is a placeholder in our own advice. */
 const URL_PASSWORD = /(:\/\/[^\s/:]*:)(?!password@)[^\s/]*@/gi;
 
@@ -42,8 +39,6 @@ function adviceFor(error: unknown, hasClusterFile: boolean): string {
     return ' Name the file of a valid token with --token-file.';
   if (error instanceof MeridianRequestError && ['NO_SUCH_PATH', 'METHOD_NOT_ALLOWED'].includes(error.code))
     return ' The node runs an earlier version without this command (see "meridian status --nodes"), or the endpoint has an extra path, such as /docs.';
-  if (error instanceof MeridianRequestError && error.detail === OLD_NODE_REJECTS_HOME)
-    return ' The value "home" needs Meridian 0.8.0 or later. Upgrade all nodes, and run "meridian upgrade finish".';
   const couldNotConnect = error instanceof MeridianUnreachableError && !error.wasSent && !error.isTimeout;
   if (!couldNotConnect) return '';
   const mayBeDemo = !hasClusterFile && URL.canParse(error.endpoint) && isLoopback(new URL(error.endpoint).hostname);

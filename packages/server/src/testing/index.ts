@@ -102,7 +102,7 @@ class Cluster implements TestCluster {
   };
 
   async untilReady(): Promise<void> {
-    await this.#until('start', ({ status, upgrade }) => status === 'ok' && upgrade?.isFinished === true);
+    await this.#until('start', ({ status, upgrade }) => status === 'ok' && upgrade.isFinished);
     // Even when all nodes are ready, each needs a moment to learn that the others can vote. A strong read shows that.
     const canRead = (region: string) =>
       this.client(region)

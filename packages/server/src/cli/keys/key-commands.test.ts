@@ -60,23 +60,11 @@ describe('put and get', () => {
     expect((await meridian(['get', 'piped'])).out).toBe('from stdin');
   });
 
-  it('print text as text, also from nodes of an earlier release', async () => {
+  it('print text as text', async () => {
     await meridian(['put', 'note', '123 "x"\n', '--type', 'text/plain']);
-    const asBase64 = {
-      ...JSON.parse((await meridian(['get', 'note', '--json'])).out),
-      value: Buffer.from('123 "x"\n').toString('base64'),
-      encoding: 'base64',
-    };
-    for (const isEarlierRelease of [false, true]) {
-      if (isEarlierRelease)
-        node.intercept = (_method, { pathname }) => ({
-          status: 200,
-          body: pathname === '/kv/note' ? asBase64 : { items: [asBase64] },
-        });
-      expect((await meridian(['get', 'note'], { isTerminal: true })).out).toBe('123 "x"\n');
-      expect(JSON.parse((await meridian(['get', 'note', '--json'])).out)).toMatchObject({ value: '123 "x"\n' });
-      expect((await meridian(['list', '--values'])).out).toBe('note\t"123 \\"x\\"\\n"\n');
-    }
+    expect((await meridian(['get', 'note'], { isTerminal: true })).out).toBe('123 "x"\n');
+    expect(JSON.parse((await meridian(['get', 'note', '--json'])).out)).toMatchObject({ value: '123 "x"\n' });
+    expect((await meridian(['list', '--values'])).out).toBe('note\t"123 \\"x\\"\\n"\n');
   });
 
   it('warn that broken JSON is stored as text', async () => {

@@ -48,7 +48,7 @@ export async function apply(file: string | undefined, flags: ApplyFlags, depende
   const alreadySo = `The cluster has this layout already, version ${currentLayout.version}.`;
   if (hasStores && !flags.voters) return sayUnchanged(alreadySo);
   const plan = await showPlan(client, wanted, flags, dependencies);
-  if (hasStores && isDeepStrictEqual(plan.voters?.before, plan.voters?.after)) return sayUnchanged(alreadySo);
+  if (hasStores && isDeepStrictEqual(plan.voters.before, plan.voters.after)) return sayUnchanged(alreadySo);
   if (!wanted && plan.moves.length === 0) return sayUnchanged('Nothing was changed.');
   await confirm('Change the layout? Requests are served meanwhile.', flags, dependencies, { fields: { plan } });
   const started = await client.changeLayout(wanted, plan.version);
@@ -73,10 +73,7 @@ export async function wantedLayout(
   { voters: voting }: PlanFlags,
 ): Promise<WantedLayout | undefined> {
   if (!voting) return regions && toChangeRequest(regions);
-  const currentLayout = await client.layout();
-  if (!currentLayout.voters)
-    throw new CommandFailure(EXIT.failed, '--voters needs nodes of 0.11.0 or later. Upgrade the cluster first.');
-  return { regions: regions ? toChangeRequest(regions).regions : currentLayout.regions, voting };
+  return { regions: (regions ? toChangeRequest(regions) : await client.layout()).regions, voting };
 }
 
 /** Fetches and prints the plan, which without `wanted` is that of a rebalance. Prints nothing with `--json`. */
@@ -100,26 +97,16 @@ export async function showPlan(
   if (flags.json) return latency.length > 0 ? { ...plan, latency } : plan;
   const { out } = styles(dependencies);
   const lines = [
-    ...planLines(plan, assessCluster(plannedRegions, namespaces, plan.voters?.after), out),
+    ...planLines(plan, assessCluster(plannedRegions, namespaces, plan.voters.after), out),
     ...voterLines(plan, plannedRegions.flatMap(({ stores }) => stores).length),
     ...(wanted?.voting === 'balanced' && plannedRegions.length < 3
       ? ['All stores vote, because balancing needs three regions.']
       : []),
     ...missingZoneWarnings(regions ?? []).map((line) => `Note that ${line}.`),
-    ...(await oldCopyWarnings(client)).map((line) => out('yellow', line)),
     ...latency.flatMap((one) => latencyLines(one, out)),
   ];
   await printLine(dependencies.stdout, lines.join('\n'));
   return plan;
-}
-
-/** A store of 0.10.0 or earlier takes its old copies for current when a change gives it those keys back. */
-async function oldCopyWarnings(client: MeridianClient): Promise<readonly string[]> {
-  const stores = (await client.health().catch(() => undefined))?.layout?.oldCopies ?? [];
-  if (stores.length === 0) return [];
-  return [
-    `Old copies of moved keys may remain on ${stores.join(', ')}. If one of these runs 0.10.0 or earlier, upgrade it first: this change could bring deleted keys back.`,
-  ];
 }
 
 /** Shows progress until the layout change has ended. Returns its last status. */

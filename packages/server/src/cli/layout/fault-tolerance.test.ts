@@ -58,12 +58,18 @@ it('gives namespaces that fare alike one line', () => {
   ]);
 });
 
+function assessWithAllVoting(zones: Parameters<typeof regionsOf>[0]) {
+  const regions = regionsOf(zones);
+  const voters = regions.flatMap(({ stores }) => stores.map(({ name }) => name));
+  return assessCluster(regions, [{ name: 'default' }], voters);
+}
+
 it.each([
-  [{ us: '-', eu: '--', ap: '-' }, /^While eu is down.* 2 of the 4 stores\. Add 1 store outside eu,/],
-  [{ us: '----', eu: '-', ap: '-' }, /^While us is down.* 4 of the 6 stores\. Add 3 stores outside us,/],
-  [{ us: '-', eu: '-' }, /Add 1 store in a third region,/],
+  [{ us: '-', eu: '--', ap: '-' }, /^While eu is down.* 2 of the 4 stores\. Give eu fewer than half/],
+  [{ us: '----', eu: '-', ap: '-' }, /^While us is down.* 4 of the 6 stores\. Give us fewer than half/],
+  [{ us: '-', eu: '-' }, /Add a store in a third region,/],
 ])('names the region without which the metadata of %o cannot change', (zones, remedy) => {
-  const [metadata, ...others] = assessCluster(regionsOf(zones), [{ name: 'default' }]);
+  const [metadata, ...others] = assessWithAllVoting(zones);
   expect(metadata).toMatchObject({ line: expect.stringMatching(/^the cluster's metadata: .*unavailable/) });
   expect([metadata?.remedy, others.length]).toEqual([expect.stringMatching(remedy), 1]);
 });
@@ -76,7 +82,7 @@ it.each([
 });
 
 it('lists the metadata with the namespaces, if it survives the loss of any region', () => {
-  expect(assessCluster(regionsOf({ us: '--', eu: '--', ap: '-' }), [{ name: 'default' }])).toEqual([
+  expect(assessWithAllVoting({ us: '--', eu: '--', ap: '-' })).toEqual([
     {
       line: "default, the cluster's metadata: it survives the loss of any one store, zone or region",
       hasAvoidableRisk: false,

@@ -2,7 +2,7 @@
 // printed by `meridian doctor`, by `namespace create` and in layout plans.
 
 import { createHash } from 'node:crypto';
-import { namesText, plural } from '@meridian/client/reports/figures';
+import { namesText } from '@meridian/client/reports/figures';
 import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
@@ -68,34 +68,28 @@ export function assessFaultTolerance(
   });
 }
 
-/**
- * The same for all of a cluster. Its metadata comes first, and on a line of its own if it is at risk. Nodes before 0.11.0
- * report no `voterNames`, and all their stores vote.
- */
+/** The same for all of a cluster. Its metadata comes first, and on a line of its own if it is at risk. */
 export function assessCluster(
   regions: readonly Region[],
   namespaces: readonly PlacedNamespace[],
-  voterNames?: readonly string[],
+  voterNames: readonly string[],
 ): readonly FaultTolerance[] {
   if (regions.length === 0) return [];
   const voters = regions.flatMap(({ name: region, stores }) =>
-    stores.filter(({ name }) => voterNames?.includes(name) ?? true).map(({ name }) => ({ store: name, region })),
+    stores.filter(({ name }) => voterNames.includes(name)).map(({ name }) => ({ store: name, region })),
   ) as unknown as readonly Replica[];
   const metadata = { name: "the cluster's metadata", mode: 'strong', voters };
   const [own] = assessFaultTolerance(regions, [metadata]);
-  const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions, voterNames !== undefined) : undefined;
+  const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions) : undefined;
   if (!own || remedy === undefined) return assessFaultTolerance(regions, [...namespaces, metadata]);
   return [{ ...own, remedy }, ...assessFaultTolerance(regions, namespaces)];
 }
 
-function remedyForMetadata(regions: readonly Region[], hasVoters: boolean): string | undefined {
+function remedyForMetadata(regions: readonly Region[]): string | undefined {
   if (regions.length < 2) return undefined;
   const { name, stores } = regions.reduce((one, other) => (other.stores.length > one.stores.length ? other : one));
   const total = regions.reduce((sum, region) => sum + region.stores.length, 0);
-  const where = regions.length === 2 ? 'in a third region' : `outside ${name}`;
-  const action = hasVoters
-    ? `${regions.length === 2 ? 'Add a store in a third region, and give' : 'Give'} ${name} fewer than half of the votes: ${BALANCE_COMMAND}`
-    : `Add ${plural(2 * stores.length + 1 - total, 'store')} ${where}, so that each region has fewer than half.`;
+  const action = `${regions.length === 2 ? 'Add a store in a third region, and give' : 'Give'} ${name} fewer than half of the votes: ${BALANCE_COMMAND}`;
   return `While ${name} is down, you cannot revoke tokens, change namespaces or retire a store, because it has ${stores.length} of the ${total} stores. ${action}`;
 }
 

@@ -25,6 +25,7 @@ function respondToHealth(change: object = {}, answering = REGIONS): void {
       node: `${other}-1`,
       region: other,
       reachable: true,
+      link: { via: null },
       // One end of each link is busy.
       rttMs: (worldRttMs(region, other) as number) + (region < other ? 40 : 0),
       ...([region, other].includes('sa') && change),

@@ -28,6 +28,8 @@ const regionOf = (name: string, port: number, joined: number) =>
   `  - { name: ${name}, latitude: 5, longitude: 6, nodes: [${nodeOf(`${name}-1`, port, joined)}] }\n`;
 const FILE = `cluster: test\nsecretFile: secret\nregions:\n${regionOf('us', 1, 1)}${regionOf('af', 3, 2)}`;
 const PLAN: LayoutPlan = {
+  summary: '',
+  voters: { before: ['us-1'], after: ['us-1', 'af-1'], balanced: ['us-1', 'af-1'] },
   version: 3,
   measuredAt: 'us-1',
   moves: [

@@ -53,6 +53,8 @@ describe('layout plan', () => {
     aboveShare: 0.04,
   });
   const PLAN: LayoutPlan = {
+    summary: '',
+    voters: { before: ['us-1'], after: ['us-1', 'us-3'], balanced: ['us-1', 'us-3'] },
     version: 3,
     measuredAt: 'us-1',
     moves: [move('us-2')],

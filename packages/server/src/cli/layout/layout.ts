@@ -56,7 +56,7 @@ function storeRows({ regions, voters, retired }: LayoutInfo): string[][] {
       const retirement = retired.find(({ store, returnedAs }) => store === name && returnedAs === null);
       const state = [
         ...(retirement ? [`retired ${momentText(retirement.retiredAt)}`] : []),
-        ...(voters?.includes(name) === false ? ['no vote on metadata'] : []),
+        ...(voters.includes(name) ? [] : ['no vote on metadata']),
       ].join(', ');
       return [region.name, name, String(capacity), String(joined), ...(hasZones(regions) ? [zone ?? ''] : []), state];
     }),

@@ -18,7 +18,7 @@ export function extractRoundTrips(healths: readonly (Health | undefined)[]): Rou
   const shortest = new Map<string, number>();
   for (const health of healths.filter((one) => one !== undefined))
     for (const { region, reachable, rttMs, link } of health.peers) {
-      if (!reachable || typeof rttMs !== 'number' || link?.via) continue;
+      if (!reachable || typeof rttMs !== 'number' || link.via) continue;
       const name = linkName(health.region, region);
       shortest.set(name, Math.min(rttMs, shortest.get(name) ?? Infinity));
     }
@@ -39,7 +39,7 @@ export async function fetchRoundTrips(
   const isUp = ({ name }: { readonly name: string }) =>
     ownHealth?.peers.some((peer) => peer.node === name && peer.reachable);
   const others = (layout?.regions ?? []).flatMap(
-    ({ name, nodes }) => (name !== ownHealth?.region && nodes?.find(isUp)) || [],
+    ({ name, nodes }) => (name !== ownHealth?.region && nodes.find(isUp)) || [],
   );
   const healthRequests = others.map(async ({ http }) => {
     const other = clientAt(`${protocol}//${http}`, { ...flags, ...SHORT_TIMEOUT }, dependencies);

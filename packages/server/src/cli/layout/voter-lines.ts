@@ -9,7 +9,6 @@ export const BALANCE_COMMAND = 'meridian layout apply --voters balanced';
 
 /** Says nothing if all stores vote, and nothing else is on offer. `storeCount` is that of the new layout. */
 export function voterLines({ voters }: LayoutPlan, storeCount: number): readonly string[] {
-  if (!voters) return [];
   const { after, balanced } = voters;
   if (after.length < storeCount)
     return [
@@ -25,7 +24,7 @@ export function voterLines({ voters }: LayoutPlan, storeCount: number): readonly
 /** A retired store keeps its vote until the next layout change, so the metadata survives one failure fewer. */
 export function retiredVoterAdvice({
   regions,
-  voters = [],
+  voters,
   retired,
 }: LayoutInfo): readonly [line: string, remedy: string] | undefined {
   const isRetired = (name: string): boolean =>

@@ -21,10 +21,4 @@ describe('a rejection of --local-reads', () => {
   it('names the words that are no regions', async () => {
     expect(await errorFor('Home')).toMatch(/no region "Home".*"all", "home" or "none"/);
   });
-
-  it('names the upgrade if a node of 0.7.0 does not know home', async () => {
-    const body = { code: 'INVALID_BODY', detail: '"localReads" must be one of none, all.' };
-    node.intercept = () => ({ status: 400, body });
-    expect(await errorFor('home')).toContain('Upgrade all nodes, and run "meridian upgrade finish".');
-  });
 });

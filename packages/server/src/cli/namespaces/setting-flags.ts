@@ -103,7 +103,7 @@ export async function parseNamespaceSettings(flags: object, client: MeridianClie
 
 /**
  * Parses `--local-reads`. `home` normally means the region that last wrote each key. But if the cluster has a region
- * named `home`, it means that region, as it did in release 0.7.0.
+ * named `home`, it means that region.
  */
 async function parseLocalReadsFlag(text: string, client: MeridianClient): Promise<ReturnType<typeof localReadsOf>> {
   const layout = text === 'home' ? await client.layout().catch(() => undefined) : undefined;

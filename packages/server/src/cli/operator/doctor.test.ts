@@ -27,7 +27,6 @@ describe('meridian doctor', () => {
   });
 
   it.each([
-    ['/admin/machine', 404, 0, 'too old to report machine metrics'],
     ['/admin/machine', 403, 1, 'us-east-1 was not checked'],
     ['/admin/layout', 403, 1, 'the layout cannot be read'],
   ])('goes on if %s returns %i', async (path, status, code, text) => {

@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
 import { plural } from '@meridian/client/reports/figures';
 import { type ClusterFile, findNode } from '../../config/cluster-file.ts';
@@ -120,12 +119,8 @@ async function examineNode(name: string, client: MeridianClient): Promise<Examin
     // which keeps the bounds on the clock offset (`aheadMs`) tight.
     const health = await client.health();
     const askedAtMs = Date.now();
-    const machine = await client.machine().catch((error: unknown) => {
-      if (!(error instanceof MeridianRequestError && error.status === 404)) throw error;
-    });
-    return machine
-      ? { name, health, machine, aheadMs: [machine.clockMs - Date.now(), machine.clockMs - askedAtMs] }
-      : { name, health };
+    const machine = await client.machine();
+    return { name, health, machine, aheadMs: [machine.clockMs - Date.now(), machine.clockMs - askedAtMs] };
   } catch (error) {
     return { name, failure: errorLine(error) };
   }

@@ -96,11 +96,6 @@ describe('meridian erase', () => {
     expect(err).toMatch(/"cart" in shop\nMore keys than.*from a backup: bank/s);
   });
 
-  it('promises less for a node of the previous release', async () => {
-    secondNodeResponses(ended(), { status: 200, body: { ...ENDED, unerased: undefined } });
-    expect((await node.run('erase --yes')).out).toMatch(/second +erased; this node's older release does not check/);
-  });
-
   it('names the copies that it cannot reach', async () => {
     await node.putNamespace('old');
     await node.run('namespace drop old');

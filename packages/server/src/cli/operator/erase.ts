@@ -112,12 +112,10 @@ function describeProgress({ phase, keysLeft }: ErasureStatus): string {
     : 'waiting for replication, or for a dropped namespace to be purged';
 }
 
-/** `hasOwnFiles` is false for PostgreSQL. `unerased` reports old values that remain, and older releases omit it. */
+/** `hasOwnFiles` is false for PostgreSQL. `unerased` reports old values that remain. */
 function describeSuccess({ hasOwnFiles, unerased }: ErasureStatus): string {
   const done = hasOwnFiles ? 'erased' : 'removed from the database, but not from its files';
-  if (!unerased)
-    return `${done}; this node's older release does not check for data left in replaced values, purged namespaces or corrupt files`;
-  return unerased.keyCount === 0 ? done : `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}`;
+  return unerased?.keyCount ? `${done}; old values may stay in ${plural(unerased.keyCount, 'key')}` : done;
 }
 
 function describeFailure(result: ErasureStatus | string): string | undefined {

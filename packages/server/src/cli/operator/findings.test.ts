@@ -5,7 +5,19 @@ import { type Examination, type ExaminedNode, runChecks } from './findings.ts';
 const DAY_MS = 86_400_000;
 const FILES = { settings: 'a', secret: 'b', layout: 'c' };
 const BACKUP = { target: 's3://shop', ageSeconds: 5, problem: null };
-const HEALTH = { access: 'enforce', store: {}, peers: [], nearQuota: [], backups: [BACKUP] };
+const HEALTH = {
+  access: 'enforce',
+  store: {},
+  peers: [],
+  backups: [BACKUP],
+  problems: [],
+  nearQuota: [],
+  jobs: [],
+  endingTokens: [],
+  upgrade: { isFinished: true },
+  layout: { phase: 'stable', differingNodes: [], retired: [], oldCopies: [] },
+  removal: { waitingFor: [] },
+};
 const MACHINE = { syncMs: 1, openFiles: 10, openFilesMax: 50_000, hasAlertWebhook: true, files: FILES };
 
 /** What differs from a sound cluster of three zones. All but `cluster`, `zones` and `hosts` is about its first node. */
@@ -27,11 +39,12 @@ function complaintsAbout({
   cluster,
 }: Change): string {
   const first = { name: 'us-1', health: { ...HEALTH, ...health }, machine: { ...MACHINE, ...machine }, aheadMs };
-  const second = { name: 'us-2', health: { ...HEALTH, backups: [] }, machine: {}, aheadMs: [0, 0] };
+  const peers = ['us-3', 'us-4'].map((node) => ({ node, reachable: true, link: {} }));
+  const second = { name: 'us-2', health: { ...HEALTH, peers, backups: [] }, machine: {}, aheadMs: [0, 0] };
   const stores = zones.map((zone, at) => ({ name: `us-${at + 1}`, zone }));
-  const nodes = hosts?.map((host, at) => ({ store: `us-${at + 1}`, peer: `${host}:${9001 + at}` }));
+  const nodes = stores.map(({ name }, at) => ({ name, store: name, peer: `${hosts?.[at] ?? name}:${9001 + at}` }));
   const agreed = {
-    layout: { regions: [{ name: 'us', stores, nodes }] },
+    layout: { regions: [{ name: 'us', stores, nodes }], voters: stores.map(({ name }) => name), retired: [] },
     namespaces: [{ name: 'shop', mode: 'strong', placement: { us: 3 } }],
   };
   const directory = { ...FILES, isApplied: true };
@@ -120,7 +133,6 @@ it.each<[string, Change]>([
   ['survival: advice', { zones: ['a', 'a', 'b'] }],
   ['zones: advice, survival: advice', { zones: ['a', 'a', 'a', 'a'], hosts: ['x', 'x', 'y', 'z'] }],
   ['new disks: advice', { machine: { emptyNodesWait: false } }],
-  ['nodes: advice', { machine: { emptyNodesWait: false }, health: { upgrade: { isFinished: false, waitingFor: [] } } }],
   ['alerts: advice', { machine: { hasAlertWebhook: false } }],
 ])('finds only "%s" for %j', (complaint, change) => {
   expect(complaintsAbout(change)).toBe(complaint);
@@ -132,11 +144,23 @@ it.each([
   [['us', 'eu', 'ap', 'sa', 'au'], 'ok', 'the loss of 2 regions'],
 ])('judges the latency of a strong namespace in %j as %s', (names, verdict, reason) => {
   const nodes = names.map((region) => {
-    const peers = names.map((other) => ({ region: other, reachable: true, rttMs: worldRttMs(region, other) }));
+    const peers = names.map((other) => ({
+      region: other,
+      reachable: true,
+      rttMs: worldRttMs(region, other),
+      link: {},
+    }));
     return { name: region, health: { ...HEALTH, region, peers } };
   });
-  const regions = names.map((name) => ({ name, stores: [{ name }] }));
-  const agreed = { layout: { regions }, namespaces: [{ name: 'shop', mode: 'strong' }, { name: 'carts' }] };
+  const regions = names.map((name) => ({
+    name,
+    stores: [{ name }],
+    nodes: [{ name, store: name, peer: `${name}:1` }],
+  }));
+  const agreed = {
+    layout: { regions, voters: names, retired: [] },
+    namespaces: [{ name: 'shop', mode: 'strong' }, { name: 'carts' }],
+  };
   const seen = { health: nodes[0]?.health, regions: [], nodes, agreed, nowMs: 0 };
   const expected = reason && {
     verdict,

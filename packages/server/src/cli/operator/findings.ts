@@ -16,7 +16,6 @@ export interface ExaminedNode {
   readonly name: string;
   readonly failure?: string;
   readonly health?: Health;
-  /** Absent for nodes of release 0.4.0. */
   readonly machine?: MachineFigures;
   /** The lower and upper bound on how far the node's clock is ahead of this machine's. */
   readonly aheadMs?: readonly [min: number, max: number];
@@ -91,7 +90,6 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
   const concernFindings = concerns.map(({ severity, text }) =>
     (severity === 'failure' ? wrong : advice)(text, 'See "meridian status --nodes", and the logs of the nodes.'),
   );
-  const old = nodes.filter(({ failure, machine }) => failure === undefined && !machine);
   return problemsOrOk(
     [
       ...unresponsive.map(({ name, failure }) =>
@@ -100,9 +98,6 @@ function nodeFindings(examination: Examination): readonly CheckResult[] {
           'Start it, or run this command where its HTTP port can be reached.',
         ),
       ),
-      ...(old.length > 0
-        ? [advice(`${namesOf(old)} runs a release too old to report machine metrics`, 'Upgrade it.')]
-        : []),
       ...concernFindings,
     ],
     nodes.length === 1 ? 'the node responds' : `all ${nodes.length} respond`,
@@ -227,7 +222,7 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
   );
 }
 
-function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examination): readonly CheckResult[] {
+function accessFindings({ health: { access, endingTokens }, nowMs }: Examination): readonly CheckResult[] {
   if (access === 'open')
     return [
       advice(
@@ -247,7 +242,7 @@ function accessFindings({ health: { access, endingTokens = [] }, nowMs }: Examin
 }
 
 function backupFindings({ nodes }: Examination): readonly CheckResult[] {
-  const copies = nodes.flatMap(({ name, health }) => health?.backups?.map((copy) => ({ name, ...copy })) ?? []);
+  const copies = nodes.flatMap(({ name, health }) => health?.backups.map((copy) => ({ name, ...copy })) ?? []);
   if (copies.length === 0) return [advice('there is no continuous backup', 'Add backup.targets to the cluster file.')];
   const found = copies.flatMap(({ name, target, problem, ageSeconds }) => {
     if (problem !== null)
@@ -358,8 +353,7 @@ function survivalFindings({ agreed, nodes }: Examination): readonly CheckResult[
 
 /** What the metadata would survive is beside the point while voters are missing. */
 function missingVoterFinding(layout: LayoutInfo, nodes: readonly ExaminedNode[]): CheckResult | undefined {
-  const { regions, voters = [] } = layout;
-  if (voters.length === 0) return undefined;
+  const { regions, voters } = layout;
   // This machine may not reach a node that the others do reach.
   const isUp = (node: string): boolean =>
     nodes.some(
@@ -406,14 +400,11 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly CheckResult
   });
 }
 
-/**
- * Recommends `emptyNodesWait`, which makes a node with an empty disk wait for a peer before it serves. Earlier releases
- * reject the setting, so it is recommended only once no node can be rolled back.
- */
-function emptyNodeFindings({ nodes, health, agreed }: Examination): readonly CheckResult[] {
+/** Recommends `emptyNodesWait`, which makes a node with an empty disk wait for a peer before it serves. */
+function emptyNodeFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
   const nodesThatDoNotWait = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
   const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;
-  if (nodesThatDoNotWait.length === 0 || isOneStore || health.upgrade?.isFinished === false) return [];
+  if (nodesThatDoNotWait.length === 0 || isOneStore) return [];
   return [
     advice(
       `if started with an empty disk while no peer is reachable, ${namesOf(nodesThatDoNotWait)} would report existing keys as missing`,

@@ -20,7 +20,6 @@ const SHOWN_LAG_MS_MIN = 10_000;
 
 /** Lists the node's background jobs for `meridian status`: all of them, or those busy or failing for a while. */
 export function jobLines({ jobs, node }: Health, showsAll: boolean, style: Style): string[] {
-  if (!jobs) return showsAll ? [style('dim', `${node} reports no jobs`)] : [];
   const shown = jobs.filter(({ lagMs, isBehind }) => showsAll || isBehind || lagMs >= SHOWN_LAG_MS_MIN);
   if (shown.length === 0)
     return [style('dim', `no background job of ${node} is behind; --jobs lists all ${jobs.length}`)];

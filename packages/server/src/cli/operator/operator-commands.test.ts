@@ -172,7 +172,6 @@ describe('status', () => {
     expect(await codeWith({})).toBe(0);
     expect(await codeWith({ reachable: false })).toBe(1);
     expect(await codeWith({ problems: ['its disk is full'] })).toBe(1);
-    // As nodes of the previous release report that their database is down.
     expect(await codeWith({ keys: null })).toBe(1);
     await us.reportHealth({ nearQuota: [{ name: 'carts', bytes: 10, quotaBytes: 10 }] });
     expect(await codeWith({})).toBe(1);
@@ -180,9 +179,9 @@ describe('status', () => {
 
   it('shows the version of each node, and what an upgrade waits for', async () => {
     await beginUpgrade();
-    reportRegions(regionStatus('us-east', usNode({ version: '0.1.0' })));
+    reportRegions(regionStatus('us-east', usNode({ version: '1.2.3' })));
     const { out } = await meridian('status', '--nodes');
-    expect(out).toMatch(/us-east-1 +127\.0\.0\.1:\d+ · 0\.1\.0 /);
+    expect(out).toMatch(/us-east-1 +127\.0\.0\.1:\d+ · 1\.2\.3 /);
     expect(out).toContain('eu-central-1 cannot be reached or runs an earlier version');
     await upgradeLastNode();
     expect((await meridian('status')).out).toContain('"meridian upgrade finish"');

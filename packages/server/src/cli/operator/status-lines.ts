@@ -80,8 +80,6 @@ const KINDS_SHOWN = 2;
 /** The node's outbound traffic per peer, with the largest traffic categories. */
 function linkLines({ peers, node }: Health, style: Style): string[] {
   const rows = peers.flatMap(({ node: peer, reachable, link }) => {
-    // Nodes of release 0.4.0 do not report their links.
-    if (!link) return [];
     const kinds = Object.entries(link.sentBytes).filter(([, bytes]) => bytes > 0);
     const largest = kinds.sort(([, one], [, other]) => other - one).slice(0, KINDS_SHOWN);
     // A healthy link is not congested (`fullForMs`), relayed (`via`) or failing.
@@ -103,7 +101,7 @@ function linkLines({ peers, node }: Health, style: Style): string[] {
  * locally in the region that last wrote it.
  */
 function leaseLines({ localReads }: Health, style: Style): string[] {
-  return (localReads ?? []).map(({ name, isAtHome, regions }) =>
+  return localReads.map(({ name, isAtHome, regions }) =>
     style(
       'dim',
       `local reads of ${name}${isAtHome ? ' (in the region that last wrote each key)' : ''}: ${regions.length === 0 ? 'no region has a read lease' : `read leases in ${regions.join(', ')}`}`,
@@ -128,8 +126,8 @@ function clusterBackupLines(
       (name) => stores.find((one) => one.store === name && one.target === target)?.completeAtMs ?? 0,
     );
     const unknown = [...missing, ...names.filter((_name, at) => backedUpAtMs[at] === 0)];
-    // Nodes of release 0.7.0 send no summary per target. The time is then known only if every store reported one.
-    const { restorableAtMs, lacking = [] } = targetSummaries?.find((one) => one.target === target) ?? {};
+    // Only targets from the cluster file have a summary. For others, the time is known if every store reported one.
+    const { restorableAtMs, lacking = [] } = targetSummaries.find((one) => one.target === target) ?? {};
     const atMs = restorableAtMs ?? (unknown.length > 0 ? 0 : Math.min(...backedUpAtMs));
     const affected = lacking.length > 0 ? ` (this affects ${lacking.join(', ')})` : '';
     if (atMs === 0)
@@ -144,7 +142,7 @@ function clusterBackupLines(
 
 /** The backup age of the node's own store. */
 function ownBackupLines({ backups, node }: Health, style: Style): string[] {
-  return (backups ?? []).flatMap(({ target, ageSeconds }) =>
+  return backups.flatMap(({ target, ageSeconds }) =>
     ageSeconds === null
       ? []
       : [style('dim', `${node} was backed up ${durationText(ageSeconds * 1_000)} ago to ${target}`)],

@@ -11,11 +11,11 @@ const copy = (store: string, days: number) => ({ store, target: 'main', complete
 
 describe('meridian status', () => {
   it.each([
-    ['all stores were backed up 3 d', 200, { stores: [copy('a', 1), copy('b', 3)], missing: [] }],
+    ['all stores were backed up 3 d', 200, { stores: [copy('a', 1), copy('b', 3)], missing: [], targets: [] }],
     [
       'last backup to main is unknown for c, b',
       200,
-      { stores: [copy('a', 1), { store: 'b', target: null }], missing: ['c'] },
+      { stores: [copy('a', 1), { store: 'b', target: null }], missing: ['c'], targets: [] },
     ],
     [
       'all stores but c were backed up 3 d',

@@ -42,7 +42,7 @@ export function isClusterHealthy(clusterStatus: ClusterStatus): boolean {
 async function readStatus(client: MeridianClient): Promise<ClusterStatus> {
   const [health, regions] = await Promise.all([client.health(), client.regions()]);
   // Only administrators may read the backup status of the other stores.
-  const backups = health.backups?.length ? await client.backups().catch(() => undefined) : undefined;
+  const backups = health.backups.length > 0 ? await client.backups().catch(() => undefined) : undefined;
   // Nor may anyone else see keys. Without the samples, the nodes' problems still name the stores and the remedies.
   const hasProblems = regions.some(({ nodes }) => nodes.some((node) => node.reachable && !isWell(node)));
   const disputes = hasProblems ? await client.disputes().catch(() => []) : [];

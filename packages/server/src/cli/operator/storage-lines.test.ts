@@ -14,7 +14,7 @@ it('names the engine of each store, and adds up the reads of nodes that share a 
     cached('us', 100, 99),
     cached('eu', 0, 0),
     { store: 'ap', engine: 'leveldb', cache: null },
-    { store: 'sa' },
+    { store: 'sa', engine: null, cache: null },
   ];
   expect(storageLines(nodes)).toEqual([
     'engine postgres: us, eu',
@@ -25,12 +25,12 @@ it('names the engine of each store, and adds up the reads of nodes that share a 
   ]);
 });
 
-it('prints nothing for a cluster of 0.9.0', () => {
-  expect(storageLines([{ store: 'us' }, { store: 'eu' }])).toEqual([]);
+it('prints nothing if no store reports its engine', () => {
+  expect(storageLines([{ store: 'us', engine: null, cache: null }])).toEqual([]);
 });
 
 it('counts many stores of one engine', () => {
-  const nodes = ['a', 'b', 'c', 'd'].map((store) => ({ store, engine: 'leveldb' }));
+  const nodes = ['a', 'b', 'c', 'd'].map((store) => ({ store, engine: 'leveldb', cache: null }));
   expect(storageLines(nodes)).toEqual(['engine leveldb: all 4 stores']);
 });
 
@@ -38,5 +38,5 @@ it.each([
   [['leveldb', 'leveldb', 'leveldb'], 'engine leveldb: 0, 1, 2'],
   [['leveldb', 'leveldb', 'leveldb', 'leveldb', 'postgres'], 'engine leveldb: 0, 1, 2, 3'],
 ])('names the stores if they are few, or have different engines: %j', (engines, line) => {
-  expect(storageLines(engines.map((engine, at) => ({ store: String(at), engine })))[0]).toBe(line);
+  expect(storageLines(engines.map((engine, at) => ({ store: String(at), engine, cache: null })))[0]).toBe(line);
 });

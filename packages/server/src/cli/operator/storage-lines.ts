@@ -7,8 +7,7 @@ const STORES_NAMED_MAX = 3;
 type Storage = Pick<NodeStatus, 'store' | 'engine' | 'cache'>;
 
 /**
- * Formats each store's engine and each cache's hit rate for `meridian status`. Nodes that are down or run release 0.9.0
- * report neither.
+ * Formats each store's engine and each cache's hit rate for `meridian status`. Nodes that are down report neither.
  */
 export function storageLines(nodes: readonly Storage[]): string[] {
   const stores = [...Map.groupBy(nodes, ({ store }) => store)].map(([name, members]) => ({

@@ -47,12 +47,9 @@ it('hands back a row that never gets through, and does not count a retry as a re
   expect(await sent(first, [{ status: 200 }])).toMatchObject({ written: 2, replaced: 1, failed: [] });
 });
 
-it('knows an expired row by the words of an earlier release too', async () => {
-  const rejections = ['The time in "expiresAt" has passed.', 'No.'].map((detail) => ({
-    status: 400,
-    code: 'INVALID_BODY',
-    detail,
-  }));
+it('tells an expired row from an invalid one', async () => {
+  const invalid = { status: 400, code: 'INVALID_BODY', detail: 'No.' };
+  const rejections = [{ ...invalid, reason: 'expired' }, invalid];
   expect(await sent(rejections)).toMatchObject({ written: 0, expired: 1, failed: [{ detail: 'No.' }] });
 });
 

@@ -136,7 +136,7 @@ export function buildImportRow(
   return { key, operation: `${OPERATION_START}"key":${JSON.stringify(key)},${content}${fields && `,${fields}`}}` };
 }
 
-/** The fields of an operation that stores text. Uses base64, because nodes of earlier releases reject plain text. */
+/** The fields of an operation that stores text. Uses base64, because escapes could make a text too long for a batch. */
 function textContent(text: string, contentType: string): object {
   return { value: Buffer.from(text).toString('base64'), encoding: 'base64', contentType };
 }

@@ -85,13 +85,9 @@ export async function sendChunk(
   }
 }
 
-/**
- * The node decides whether a row has expired, because this machine's clock may be wrong. Nodes up to 0.5.0 return no
- * `reason`.
- */
-function hasExpired({ code, detail, reason }: FailedRow): boolean {
-  if (reason !== undefined) return reason === 'expired';
-  return code === 'INVALID_BODY' && detail.startsWith('The time in "expiresAt" has passed');
+/** The node decides whether a row has expired, because this machine's clock may be wrong. */
+function hasExpired({ reason }: FailedRow): boolean {
+  return reason === 'expired';
 }
 
 async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[]): Promise<Attempt> {

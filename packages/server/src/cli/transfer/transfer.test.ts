@@ -90,7 +90,7 @@ describe('import and export', () => {
     expect(file('out.ndjson')).toBe([...rows, '{"key":"lines","value":[1,   2]}', ''].map(forEver).join('\n'));
   });
 
-  it('copy text with its media type, also from nodes of an earlier release', async () => {
+  it('copy text with its media type, and import text that an export has as base64', async () => {
     const texts = ['hello "there"\r\n', '\ufeffa;b', '12', ''];
     const rows = texts.map((value, at) => JSON.stringify({ key: `k${at}`, value, contentType: 'text/csv' }));
     writeFileSync(join(directory, 'in.ndjson'), rows.join('\n'));
@@ -99,14 +99,11 @@ describe('import and export', () => {
     expect([...(await node.values()).values()]).toEqual(kept);
     await meridian('export', 'new.ndjson');
     expect(file('new.ndjson')).toBe(`${rows.map(forEver).join('\n')}\n`);
-    // Nodes of an earlier release return text as base64.
-    const items = kept.map(({ bytes, contentType }, at) => {
-      return { key: `k${at}`, value: bytes.toString('base64'), encoding: 'base64', contentType, expiresAt: null };
-    });
-    node.intercept = (_method, { pathname }) =>
-      pathname.startsWith('/kv') ? { status: 200, body: { items } } : undefined;
-    await meridian('export', 'earlier.ndjson');
-    for (const name of ['new.ndjson', 'earlier.ndjson']) {
+    const encoded = kept.map(({ bytes, contentType }, at) =>
+      JSON.stringify({ key: `k${at}`, value: bytes.toString('base64'), encoding: 'base64', contentType }),
+    );
+    writeFileSync(join(directory, 'encoded.ndjson'), encoded.join('\n'));
+    for (const name of ['new.ndjson', 'encoded.ndjson']) {
       await node.reset();
       expect((await meridian('import', name)).code).toBe(0);
       expect([...(await node.values()).values()]).toEqual(kept);

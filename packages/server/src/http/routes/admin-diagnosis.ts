@@ -24,15 +24,15 @@ const MachineMetrics = model('MachineFigures', {
   node: Type.String(),
   clockMs: Type.Integer({ description: "The node's own clock." }),
   syncMs: nullable(Type.Number({ description: 'The duration of a disk sync in the directory of an embedded store.' })),
-  cpu: Type.Optional(nullable(CpuMetrics)),
+  cpu: nullable(CpuMetrics),
   openFiles: NullableNumber,
   openFilesMax: NullableNumber,
   certificateExpiresAtMs: NullableNumber,
   hasAlertWebhook: Type.Boolean(),
-  emptyNodesWait: Type.Optional(Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' })),
-  nonAtomic: Type.Optional(
-    Type.Array(NonAtomicCommandCount, { description: 'Redis commands that ran non-atomically, in several parts.' }),
-  ),
+  emptyNodesWait: Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' }),
+  nonAtomic: Type.Array(NonAtomicCommandCount, {
+    description: 'Redis commands that ran non-atomically, in several parts.',
+  }),
   files: model(
     'FileDigests',
     { settings: Type.String(), secret: Type.String(), layout: Type.String() },

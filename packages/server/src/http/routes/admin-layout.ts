@@ -40,11 +40,9 @@ const Layout = model('Layout', {
       ),
     }),
   ),
-  voters: Type.Optional(
-    Type.Array(Type.String(), {
-      description: 'Changes of namespaces, tokens and the layout need a majority of these stores. Since 0.11.0.',
-    }),
-  ),
+  voters: Type.Array(Type.String(), {
+    description: 'Changes of namespaces, tokens and the layout need a majority of these stores.',
+  }),
   retired: Type.Array(
     model('RetiredStore', {
       store: Type.String(),

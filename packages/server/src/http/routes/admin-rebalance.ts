@@ -26,11 +26,9 @@ const Balance = nullable(
   }),
 );
 const Plan = model('LayoutPlan', {
-  summary: Type.Optional(
-    Type.String({
-      description: 'A human-readable summary: whether data would move, and how to start the change. Since 0.8.0.',
-    }),
-  ),
+  summary: Type.String({
+    description: 'A human-readable summary: whether data would move, and how to start the change.',
+  }),
   version: Type.Integer({ description: 'The layout version that the plan is based on.' }),
   measuredAt: Type.String({ description: 'The store whose contents all key and byte counts are estimated from.' }),
   incompleteStores: Type.Optional(
@@ -38,16 +36,14 @@ const Plan = model('LayoutPlan', {
       description: 'The stores that have lost rows, if any. A change that relies on one of them waits for its refill.',
     }),
   ),
-  voters: Type.Optional(
-    model(
-      'PlannedVoters',
-      {
-        before: Type.Array(Type.String()),
-        after: Type.Array(Type.String()),
-        balanced: Type.Array(Type.String(), { description: 'The voters with `"voting": "balanced"`.' }),
-      },
-      { description: 'The stores that vote on the metadata, before and after the change. Since 0.11.0.' },
-    ),
+  voters: model(
+    'PlannedVoters',
+    {
+      before: Type.Array(Type.String()),
+      after: Type.Array(Type.String()),
+      balanced: Type.Array(Type.String(), { description: 'The voters with `"voting": "balanced"`.' }),
+    },
+    { description: 'The stores that vote on the metadata, before and after the change. Since 0.11.0.' },
   ),
   moves: Type.Array(
     model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...DataSizeFields }),
@@ -202,7 +198,7 @@ function summarizePlan({ moves, version }: LayoutPlanResult, hasLayout: boolean)
   return `Data would move: ${amount}. This is only a plan: to begin, ${howToStart}`;
 }
 
-function renderPlan({ regions, ...plan }: LayoutPlanResult): JsonOf<typeof Plan> {
+function renderPlan({ regions, ...plan }: LayoutPlanResult): Omit<JsonOf<typeof Plan>, 'summary'> {
   return {
     ...plan,
     regions: regions.map(({ name, before = null, after = null }) => ({ name, before, after })),
