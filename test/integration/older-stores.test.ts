@@ -13,13 +13,12 @@ import type { StoredRow } from '@meridian/server/ports/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ALL, FIRST, LAST } from '../conformance/store/moves.ts';
 import type { Contents } from '../released/contents.ts';
-import { embeddedEngineOf, NEWEST, RELEASES, releasedText } from '../released/releases.ts';
+import { embeddedEngineOf, OLDER_RELEASES, releasedText } from '../released/releases.ts';
 import { embeddedStores, restoreDatabase } from '../released/stores.ts';
 import { rowsIn } from '../support/expect-updates.ts';
 import { PostgresServer } from '../support/postgres/postgres.ts';
 import { systemRandom } from '../support/system-random.ts';
 
-const OLDER_RELEASES = RELEASES.filter((release) => release !== NEWEST);
 const inDefault = (key: string) => recordKey('default.1' as NamespaceId, key);
 
 /** Every key that the release showed in the namespace `default` must have a record that today's version can decode. */

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { playRedisSession } from '../released/redis-session.ts';
+import { NEWEST } from '../released/releases.ts';
 import { newCluster } from '../support/cluster.ts';
 import { itRestoresBackupsOf } from './released-backups.testing.ts';
 
@@ -84,4 +85,4 @@ it('restores an encrypted backup of format 5, with the results of retryable writ
   expect(await client.increment('tea')).toBe(42);
 });
 
-itRestoresBackupsOf(['0.10.0']);
+itRestoresBackupsOf([NEWEST]);

@@ -1,9 +1,8 @@
-import { spawnSync } from 'node:child_process';
-import { join } from 'node:path';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { playRedisSession } from '../released/redis-session.ts';
 import { type Release, releasedText } from '../released/releases.ts';
+import { unpack } from '../released/stores.ts';
 import { newCluster } from '../support/cluster.ts';
 
 /** Restores the backups that these releases made of their stores, each into a new cluster. */
@@ -11,8 +10,7 @@ export function itRestoresBackupsOf(releases: readonly Release[]): void {
   it.each(releases)('restores the backup of the stores of %s, with counters, hashes and sets', async (release) => {
     const cluster = await newCluster({ 'eu-central': ['eu-1'] });
     onTestFinished(() => cluster.remove());
-    const archive = join(import.meta.dirname, `../released/${release}/backup.tar.gz`);
-    expect(spawnSync('tar', ['-xzf', archive, '-C', cluster.directory]).status).toBe(0);
+    unpack(release, 'backup.tar.gz', cluster.directory);
     const ports = await cluster.startAllWithRedis();
     const restore = ['backup', 'restore', './backup', '--all', '--yes', '--endpoint', cluster.url('eu-1')];
     const { code, err } = await runCommand(restore, { folder: cluster.directory });

@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { NEWEST } from '../released/releases.ts';
 import { itOpensStoresOf } from './released-stores.testing.ts';
 
-itOpensStoresOf(['0.10.0']);
+itOpensStoresOf([NEWEST]);

@@ -6,10 +6,12 @@ import { goOnFromNullFields, type NullFieldTokens } from '../released/0.7.0/goin
 import { goOnFromHomes } from '../released/0.8.0/going-on.ts';
 import { goOnFromWriteIds } from '../released/0.9.0/going-on.ts';
 import { goOnFromRefill } from '../released/0.10.0/going-on.ts';
+import { goOnFromMending } from '../released/0.11.0/going-on.ts';
+import { expectOnlyListedBreaks } from '../released/breaks.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
 import { playRedisSession } from '../released/redis-session.ts';
-import { ADVICE, embeddedEngineOf, NEWEST, type Release, releasedText } from '../released/releases.ts';
+import { embeddedEngineOf, NEWEST, type Release, releasedText } from '../released/releases.ts';
 import { embeddedStores, postgresStores } from '../released/stores.ts';
 import { GONE_ON, goOnFrom, type Tokens } from '../released/tokens.ts';
 import type { Cluster } from '../support/cluster.ts';
@@ -57,13 +59,12 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         if (release === '0.8.0') await goOnFromHomes(clients, tokens as NullFieldTokens);
         if (release === '0.9.0') await goOnFromWriteIds(clients, tokens as NullFieldTokens);
         if (release === '0.10.0') await goOnFromRefill(clients, tokens as NullFieldTokens);
+        if (release === '0.11.0') await goOnFromMending(clients, tokens as NullFieldTokens);
         if (ports[0]) await playRedisSession(ports[0], releasedText(release, 'redis-changes.txt'));
         const metrics = await (await fetch(`${url}/metrics`)).text();
-        const released = releasedText(
-          NEWEST,
-          `${engine === 'postgres' ? engine : embeddedEngineOf(NEWEST)}-metrics.txt`,
-        );
-        expect(metricChanges(released, metricsInPlainForm(metrics)), ADVICE).toEqual([]);
+        const running = engine === 'postgres' ? engine : 'leveldb';
+        const released = releasedText(NEWEST, `${running}-metrics.txt`);
+        expectOnlyListedBreaks(`${running} metrics`, metricChanges(released, metricsInPlainForm(metrics)));
       } finally {
         await cluster.remove();
       }

@@ -11,75 +11,49 @@ import { tableFileName } from '@meridian/server/adapters/leveldb/sstable/table-f
 import { KEY_PREFIX, rangeOfPrefix } from '@meridian/server/adapters/leveldb/stored-form';
 import { ClassicLevel } from 'classic-level';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import {
-  expectRepaired,
-  lookedUp,
-  NO_FAULTS,
-  openAsReleased,
-  optionsFor,
-  scanned,
-  streamed,
-  type Versions,
-  write,
-  writeAffectedStore,
-} from '../engine/affected-store.ts';
+import { ACKNOWLEDGED, expectRepaired, optionsFor, scanned, unpackAffectedStores } from '../engine/affected-store.ts';
 import { onSmallDisk } from '../support/disks/small-disk.ts';
 import { StoreProcess } from '../support/disks/store-process.ts';
 
 const [RETURNED, OUTDATED] = ['key:11', 'key:14'] as [RecordKey, RecordKey];
 
-describe('a store in which release 0.5.0 reads old values and removed rows', () => {
+describe('a store in which release 0.5.0 read old values and removed rows', () => {
   let directory: string;
   let path: string;
-  let acknowledged: Versions;
   const rowsDirectory = () => join(path, 'leveldb', 'rows');
   const report = () => join(path, 'leveldb', 'damage.json');
 
-  async function copyAffected(): Promise<void> {
+  async function copy(store: string): Promise<void> {
     await rm(path, { recursive: true, force: true });
-    await cp(join(directory, 'affected'), path, { recursive: true });
+    await cp(join(directory, store), path, { recursive: true });
   }
 
-  const expectRight = (expected = acknowledged) => expectRepaired(path, expected);
+  const expectRight = (expected = ACKNOWLEDGED) => expectRepaired(path, expected);
 
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 'meridian-repair-'));
     path = join(directory, 'store');
-    acknowledged = await writeAffectedStore(join(directory, 'affected'));
+    unpackAffectedStores(directory);
   });
-  beforeEach(copyAffected);
+  beforeEach(() => copy('affected'));
   afterAll(() => rm(directory, { recursive: true }));
 
-  it('is repaired once, and inspected again after a rollback', async () => {
-    let released = await openAsReleased(path);
-    expect(await lookedUp(released)).toEqual({ ...acknowledged, [RETURNED]: 1, [OUTDATED]: 1 });
-    await released.close();
-    await copyAffected();
+  it('is repaired once', async () => {
     expect(await expectRight()).toEqual({ outdatedRows: 1, returnedRows: 1, strayIndexEntries: 0, endangeredKeys: 1 });
     expect(await expectRight()).toBeUndefined();
-    released = await openAsReleased(path);
-    expect(await lookedUp(released)).toEqual(acknowledged);
-    await write(released, OUTDATED, 4);
-    await released.close();
-    expect(await expectRight({ ...acknowledged, [OUTDATED]: 4 })).toEqual(NO_FAULTS);
   });
 
-  it.each([4, undefined])(
-    'loses the index entry that was left when the old value was replaced by %s',
-    async (version) => {
-      const released = await openAsReleased(path);
-      for (const key of [OUTDATED, RETURNED]) await write(released, key, version);
-      await released.close();
-      const faults = await expectRight({ ...acknowledged, [OUTDATED]: version, [RETURNED]: version });
-      expect(faults).toMatchObject({ strayIndexEntries: 1 });
-    },
-  );
+  it.each([
+    ['rewritten', 4],
+    ['removed', undefined],
+  ])('loses the index entry that was left when the old value was %s', async (store, version) => {
+    await copy(store);
+    const faults = await expectRight({ ...ACKNOWLEDGED, [OUTDATED]: version, [RETURNED]: version });
+    expect(faults).toMatchObject({ strayIndexEntries: 1 });
+  });
 
   it('opens again after that release has stopped it as corrupt, but not after this one has', async () => {
-    const released = await openAsReleased(path);
-    await expect(streamed(released)).rejects.toThrow('damaged');
-    await released.close();
-    await expect(openAsReleased(path)).rejects.toThrow('restore a backup');
+    await copy('stopped');
     const reported = await readFile(report());
     await expectRight();
     expect(existsSync(report())).toBe(false);

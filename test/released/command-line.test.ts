@@ -6,8 +6,9 @@ import { readSettings } from '@meridian/server/config/read-settings';
 import { envVariableName, SETTING_NAMES, type SettingName, toKebabCase } from '@meridian/server/config/settings';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { ADVICE, expectOnlyListedBreaks, expectStepsToWork } from './breaks.ts';
 import { commandLineChanges, commandsOfToday } from './command-line.ts';
-import { ADVICE, NEWEST, releasedText } from './releases.ts';
+import { NEWEST, releasedText } from './releases.ts';
 
 interface ReleasedSetting {
   readonly default?: unknown;
@@ -22,28 +23,35 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-describe(`what the command line of ${NEWEST} took`, () => {
-  it('is taken: commands, arguments and flags', () => {
-    expect(commandLineChanges(releasedText(NEWEST, 'command-line.txt'), commandsOfToday()), ADVICE).toEqual([]);
+function expectSetting(key: string, setting: ReleasedSetting): void {
+  const name = SETTING_NAMES.find((candidate) => toKebabCase(candidate) === key) as SettingName;
+  expect(name).toBeDefined();
+  const readFrom = (env: Record<string, string>) =>
+    readSettings([name], { flags: {}, env, workingDirectory: directory })[name];
+  expect(readFrom({})).toEqual(setting.default);
+  const config = join(directory, `${key}.yaml`);
+  for (const [text, value] of setting.takes) {
+    expect(readFrom({ [envVariableName(name)]: text })).toEqual(value);
+    writeFileSync(config, stringify({ [key]: value }));
+    expect(readFrom({ MERIDIAN_CONFIG: config })).toEqual(value);
+  }
+}
+
+describe(`the command line accepts what that of ${NEWEST} did`, () => {
+  it('commands, arguments and flags', () => {
+    const changes = commandLineChanges(releasedText(NEWEST, 'command-line.txt'), commandsOfToday());
+    expectOnlyListedBreaks('command line', changes);
   });
 
-  const settings = parse(releasedText(NEWEST, 'settings.yaml')) as Readonly<Record<string, ReleasedSetting>>;
-  it.each(Object.entries(settings))('is taken: the setting %s, with its values and its default', (key, setting) => {
-    const name = SETTING_NAMES.find((candidate) => toKebabCase(candidate) === key);
-    expect(name, `There is no setting ${key} any more. ${ADVICE}`).toBeDefined();
-    const readFrom = (env: Record<string, string>) =>
-      readSettings([name as SettingName], { flags: {}, env, workingDirectory: directory })[name as SettingName];
-    const advice = `${key} is read otherwise. ${ADVICE}`;
-    expect(readFrom({}), advice).toEqual(setting.default);
-    const config = join(directory, `${key}.yaml`);
-    for (const [text, value] of setting.takes) {
-      expect(readFrom({ [envVariableName(name as string)]: text }), advice).toEqual(value);
-      writeFileSync(config, stringify({ [key]: value }));
-      expect(readFrom({ MERIDIAN_CONFIG: config }), advice).toEqual(value);
-    }
+  it('settings, with their values and defaults', () => {
+    const settings = parse(releasedText(NEWEST, 'settings.yaml')) as Readonly<Record<string, ReleasedSetting>>;
+    return expectStepsToWork(
+      'settings',
+      Object.entries(settings).map(([key, setting]) => [key, () => expectSetting(key, setting)]),
+    );
   });
 
-  it('is taken: a cluster file with every field', () => {
+  it('a cluster file with every field', () => {
     const text = releasedText(NEWEST, 'cluster.yaml');
     expect(() => parseClusterFile(join(directory, 'cluster.yaml'), text), ADVICE).not.toThrow();
   });

@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type MeridianClient, MeridianRequestError, MeridianUnreachableError } from '@meridian/client';
+import { releasedPath } from './releases.ts';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
@@ -19,7 +20,7 @@ exec "$here/../../../.bin/node" --max-semi-space-size=32 "$here/dist/main.js" "$
 
 /** Returns the path of the command line of a release, ready to run. It is unpacked once, and kept for later runs. */
 export async function releasedProgram(release: string): Promise<string> {
-  const archive = await readFile(new URL(`./${release}/program.tar.gz`, import.meta.url));
+  const archive = await readFile(releasedPath(release, 'program.tar.gz'));
   const hash = createHash('sha256').update(archive).update(LAUNCHER).digest('hex').slice(0, 12);
   const directory = join(CACHE, `${release}-${hash}`);
   if (!existsSync(directory)) {

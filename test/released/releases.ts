@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 
 /** The releases that users come from, oldest first, with their commits. Each has a directory here. */
 export const COMMITS = {
@@ -33,10 +34,10 @@ export function embeddedEngineOf(release: Release): 'lmdb' | 'leveldb' {
   return RELEASES.indexOf(release) <= RELEASES.indexOf(LAST_WITH_LMDB) ? 'lmdb' : 'leveldb';
 }
 
-/** A text file of a release. */
-export function releasedText(release: string, file: string): string {
-  return readFileSync(new URL(`./${release}/${file}`, import.meta.url), 'utf8');
+export function releasedPath(release: string, file: string): string {
+  return join(import.meta.dirname, release, file);
 }
 
-/** For a test that finds something changed. */
-export const ADVICE = `A program written against ${NEWEST} would break. Offer again what is missing here; additions are fine. For a wrong result that must change, see test/released/README.md.`;
+export function releasedText(release: string, file: string): string {
+  return readFileSync(releasedPath(release, file), 'utf8');
+}

@@ -34,3 +34,5 @@ export const put = (url: string, envelope: object, headers?: Sent) =>
   send('PUT', url, { ...JSON_BODY, ...headers }, JSON.stringify(envelope));
 export const post = (url: string, body: object, headers?: Sent) =>
   send('POST', url, { ...JSON_BODY, ...headers }, JSON.stringify(body));
+export const patch = (url: string, change: object, headers?: Sent) =>
+  send('PATCH', url, { ...JSON_BODY, ...headers }, JSON.stringify(change));

@@ -1,13 +1,14 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { copyFile, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, zstdDecompressSync } from 'node:zlib';
 import { parse, stringify } from 'yaml';
 import { Cluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import type { PostgresServer } from '../support/postgres/postgres.ts';
+import { releasedPath } from './releases.ts';
 
 interface ReleasedNode {
   readonly name: string;
@@ -23,13 +24,18 @@ interface ReleasedCluster {
 
 const PEER_PORT_OFFSET = 1_000;
 
+export function unpack(release: string, archive: string, directory: string): void {
+  const path = releasedPath(release, archive);
+  // For zstd, `tar` would need a program that not every machine has.
+  if (archive.endsWith('.zst'))
+    execFileSync('tar', ['-xf', '-', '-C', directory], { input: zstdDecompressSync(readFileSync(path)) });
+  else execFileSync('tar', ['-xzf', path, '-C', directory]);
+}
+
 /** The cluster that a release left in an archive of its data directory. Nothing is started. */
 export async function embeddedStores(release: string, archive: string): Promise<Cluster> {
   const directory = await newDirectory();
-  const { status, stderr } = spawnSync('tar', ['-xzf', pathOf(release, archive), '-C', directory], {
-    encoding: 'utf8',
-  });
-  if (status !== 0) throw new Error(`tar cannot unpack ${archive}: ${stderr}`);
+  unpack(release, archive, directory);
   return onFreePorts(directory, () => ({}));
 }
 
@@ -39,8 +45,8 @@ export async function embeddedStores(release: string, archive: string): Promise<
  */
 export async function postgresStores(release: string, server: PostgresServer): Promise<Cluster> {
   const directory = await newDirectory();
-  await copyFile(pathOf(release, 'postgres-cluster.yaml'), join(directory, 'cluster.yaml'));
-  await copyFile(pathOf(release, 'postgres-cluster.secret'), join(directory, 'cluster.secret'));
+  await copyFile(releasedPath(release, 'postgres-cluster.yaml'), join(directory, 'cluster.yaml'));
+  await copyFile(releasedPath(release, 'postgres-cluster.secret'), join(directory, 'cluster.secret'));
   const databases = new Map<string, string>();
   for (const name of ['us', 'eu', 'ap']) databases.set(name, await restoreDatabase(release, name, server));
   const cache = `redis://127.0.0.1:${await freeBasePort(1)}`;
@@ -53,14 +59,10 @@ export async function postgresStores(release: string, server: PostgresServer): P
 /** Restores the dump of one region into a new database of `server`, and returns that database's name. */
 export async function restoreDatabase(release: string, region: string, server: PostgresServer): Promise<string> {
   const database = await server.newDatabase();
-  const dump = gunzipSync(await readFile(pathOf(release, `postgres-${region}.sql.gz`))).toString();
+  const dump = gunzipSync(await readFile(releasedPath(release, `postgres-${region}.sql.gz`))).toString();
   // Lines that begin with a backslash are for psql.
   await server.query(dump.replaceAll(/^\\.*$/gm, ''), database);
   return database;
-}
-
-function pathOf(release: string, file: string): string {
-  return fileURLToPath(new URL(`./${release}/${file}`, import.meta.url));
 }
 
 function newDirectory(): Promise<string> {

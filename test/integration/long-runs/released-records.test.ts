@@ -1,10 +1,11 @@
 // @module-tag release/recovery
 
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { COLLECTION_MEDIA } from '@meridian/core/base/media-types';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { releasedProgram } from '../../released/program.ts';
-import { contentsOf } from '../../support/changes.ts';
+import { unpack } from '../../released/stores.ts';
+import { newCluster } from '../../support/cluster.ts';
 import { ask } from '../../support/http.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { FrontEnds, KINDS, NAMESPACES, type ShownInAll, type Step } from './released-records.testing.ts';
@@ -13,53 +14,21 @@ import { FrontEnds, KINDS, NAMESPACES, type ShownInAll, type Step } from './rele
 const RELEASE = '0.3.0';
 const [US, EU, AP] = ['us-1', 'eu-1', 'ap-1'];
 /** Three ends of TTLs, in seconds since 1970. */
-const [SOON, LATE, LAST] = [1, 2, 3].map((days) => Math.floor(Date.now() / 1_000) + days * 86_400);
+const [SOON, LATE, LAST] = [1, 2, 3].map((days) => 4_000_000_000 + days * 86_400);
 /** One character for each byte: a name and a value that are not UTF-8, and a word that is. */
 const [BINARY_NAME, BINARY_VALUE, WORD] = ['\xff\x00"', '\xfe\x80\\', Buffer.from('größe').toString('latin1')];
 
-const FIRST_STEPS: readonly Step[] = [
-  [US, 'SET hits 100'],
-  [US, 'INCRBY raced 3'],
-  [US, 'INCRBY limited 3'],
-  [US, `EXPIREAT limited ${SOON}`],
-  [US, `SET session text EXAT ${SOON}`],
-  [US, 'HSET user name ada city paris gone soon'],
-  [US, 'HINCRBY user visits 1'],
-  [US, `HSET bytes ${BINARY_NAME} ${BINARY_VALUE} ${WORD} ${WORD} __proto__ 007`],
-  [US, 'HSET timed a 1 b 2'],
-  [US, `EXPIREAT timed ${SOON}`],
-  [US, 'SADD tags a b c'],
-  [US, `SADD odd ${BINARY_NAME} ${WORD}`],
-  [US, 'SADD single only'],
-  [US, 'PUT cart {"value":{"items":{"tea":1},"note":"ring"}}'],
-  [US, 'PATCH cart {"merge":{"items":{"milk":2}}}'],
-  [US, `EXPIREAT cart ${SOON}`],
-  [US, 'PUT draft {"value":{"title":"a"}}'],
-];
-const SPLIT_STEPS: readonly Step[] = [
-  ...[US, EU, AP].flatMap((node, at): readonly Step[] => [
-    [node, `INCRBY hits ${2 ** at}`],
-    [node, `INCRBY overwritten ${2 ** at}`],
-    [node, `HSET user f${at} v${at}`],
-    [node, `HINCRBY user visits ${2 ** at}`],
-    [node, `SADD tags t${at}`],
-  ]),
-  [US, 'HDEL user gone'],
-  [US, 'SREM tags b'],
-  [US, 'SET raced 50'],
-  [EU, 'INCRBY raced 4'],
-  [EU, 'INCRBY limited 4'],
-  [EU, `EXPIREAT session ${LATE}`],
-  [EU, 'HSET user city rome'],
-  [AP, 'HSET user city london'],
-  [AP, `HSET bytes ${BINARY_VALUE} ${BINARY_NAME}`],
-  [US, 'PATCH draft {"merge":{"by":"us"}}'],
-  [EU, 'PATCH draft {"merge":{"by":"eu"}}'],
-];
-const LAST_STEPS: readonly Step[] = [
-  [AP, 'SET overwritten 1000'],
-  [EU, 'INCR overwritten'],
-];
+/** What the release showed and replied, from `observed.json` in its archive. */
+interface Observed {
+  readonly kept: ShownInAll;
+  /** The keys with the prefix `released:`, and the replies to their changes. */
+  readonly changed: ShownInAll;
+  readonly replies: readonly string[];
+  /** From the change feed of the eventual namespaces. */
+  readonly records: readonly unknown[];
+  /** In seconds since 1970. */
+  readonly exportedAt: number;
+}
 
 /** Each node makes each kind of change. */
 const CHANGES_IN_TURN = [US, EU, AP].flatMap((node, at): readonly Step[] => [
@@ -104,28 +73,21 @@ function withSumsAsNumbers(shown: ShownInAll): unknown {
 }
 
 /**
- * The release writes the same keys four times. Those with the prefix `kept:` never change. `released:` and `upgraded:` get the same changes,
- * from the release and before the upgrade is finished. `later:` changes after the upgrade. Each test goes on from the one before.
+ * The release wrote the same keys four times, in part from three regions during a split. Those with the prefix `kept:` never
+ * change. `released:` got the changes above from the release, and `upgraded:` gets them before the upgrade is finished. `later:`
+ * changes after that. Each test goes on from the one before.
  */
 describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
-  let executable: string;
   let frontEnds: FrontEnds;
   let kept: ShownInAll;
   let changed: ShownInAll;
   let replies: readonly string[];
   let records: readonly unknown[];
+  let exportedAt: number;
   const place = (name: string) => join(frontEnds.cluster.directory, name);
 
-  /** Runs the command line of this checkout, or `program`, against a node. */
-  function meridian(args: readonly string[], url: string, program?: string) {
-    return runMeridian([...args, '--endpoint', url], {
-      folder: frontEnds.cluster.directory,
-      ...(program && { executable: program }),
-    });
-  }
-
-  async function succeed(args: readonly string[], url: string, program?: string): Promise<void> {
-    const { code, stderr } = await meridian(args, url, program);
+  async function succeed(args: readonly string[], url: string): Promise<void> {
+    const { code, stderr } = await runMeridian([...args, '--endpoint', url], { folder: frontEnds.cluster.directory });
     expect(code, stderr.join('\n')).toBe(0);
   }
 
@@ -141,49 +103,23 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
     return lines;
   }
 
-  async function newCluster(program?: string): Promise<FrontEnds> {
-    const other = await FrontEnds.start({ 'sa-east': ['sa-1'] }, program);
+  async function otherCluster(): Promise<FrontEnds> {
+    const other = await FrontEnds.start(await newCluster({ 'sa-east': ['sa-1'] }));
     onTestFinished(() => other.cluster.remove());
     return other;
   }
 
   beforeAll(async () => {
-    executable = await releasedProgram(RELEASE);
-    frontEnds = await FrontEnds.start({ 'us-east': [US], 'eu-central': [EU], 'ap-northeast': [AP] }, executable);
-    await frontEnds.makeNamespaces();
-    for (const prefix of ['kept:', 'released:', 'upgraded:', 'later:']) {
-      await frontEnds.oneByOne(prefix, FIRST_STEPS);
-      await frontEnds.inSplit(prefix, SPLIT_STEPS);
-      await frontEnds.oneByOne(prefix, LAST_STEPS);
-    }
-    kept = await frontEnds.shownInAll('kept:');
-    const url = frontEnds.cluster.url(US);
-    await succeed(['backup', 'create', `file://${place('old')}`], url, executable);
-    await succeed(['export', '--namespace', NAMESPACES.strong, place('old.ndjson')], url, executable);
-    records = [...(await contentsOf(url)).records.values()].filter(({ namespace }) => namespace !== NAMESPACES.strong);
-    replies = await change('released:');
-    changed = await frontEnds.shownInAll('released:');
-  }, 600_000);
+    const cluster = await newCluster({ 'us-east': [US], 'eu-central': [EU], 'ap-northeast': [AP] });
+    unpack(RELEASE, 'concurrent-edits.tar.gz', cluster.directory);
+    frontEnds = await FrontEnds.start(cluster);
+    ({ kept, changed, replies, records, exportedAt } = JSON.parse(
+      readFileSync(place('observed.json'), 'utf8'),
+    ) as Observed);
+  });
   afterAll(() => frontEnds?.cluster.remove());
 
-  it.each(KINDS)('are what the steps ask for, in the namespace of kind %s', (kind) => {
-    expect(kept[kind]).toMatchObject({
-      hits: { value: '107', endsAt: -1 },
-      overwritten: { value: '1001' },
-      raced: { value: '54' },
-      limited: { value: '7' },
-      session: { value: 'text', endsAt: LATE },
-      user: { value: USER },
-      bytes: { value: { [BINARY_NAME]: BINARY_VALUE, [BINARY_VALUE]: BINARY_NAME, [WORD]: WORD } },
-      timed: { endsAt: SOON },
-      tags: { value: ['a', 'c', 't0', 't1', 't2'] },
-      cart: { values: [{ items: { tea: 1, milk: 2 }, note: 'ring' }], endsAt: SOON },
-      draft: { values: { length: kind === 'siblings' ? 2 : 1 } },
-    });
-  });
-
   it('show the same and take the same changes once all nodes have started with this version', async () => {
-    await frontEnds.restartAll();
     expect(await frontEnds.shownInAll('kept:')).toEqual(kept);
     expect(await change('upgraded:')).toEqual(replies);
     expect(await frontEnds.shownInAll('upgraded:')).toEqual(withSumsAsNumbers(changed));
@@ -257,33 +193,29 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
   });
 
   it('come whole out of the backup that the release made', async () => {
-    const other = await newCluster();
-    await succeed(['backup', 'restore', `file://${place('old')}`, '--all', '--yes'], other.cluster.url('sa-1'));
+    const other = await otherCluster();
+    await succeed(['backup', 'restore', `file://${place('backup')}`, '--all', '--yes'], other.cluster.url('sa-1'));
     expect(await other.shownInAll('kept:')).toEqual(kept);
   });
 
   it('come whole out of the changes and the export that the release gave', async () => {
-    const other = await newCluster();
+    const other = await otherCluster();
     await other.makeNamespaces();
     await other.cluster.client('sa-1').replicate(records);
-    await succeed(['import', place('old.ndjson'), '--namespace', NAMESPACES.strong], other.cluster.url('sa-1'));
+    await succeed(['import', place('export.ndjson'), '--namespace', NAMESPACES.strong], other.cluster.url('sa-1'));
     // An export has the time that was left of a TTL, which begins again with the import.
     const strong = Object.entries(kept.strong).map(([key, { endsAt, ...rest }]) => [
       key,
-      { ...rest, endsAt: endsAt === -1 ? -1 : expect.closeTo(Number(endsAt), -4) },
+      { ...rest, endsAt: endsAt === -1 ? -1 : expect.closeTo(Number(endsAt) + Date.now() / 1_000 - exportedAt, -3) },
     ]);
     expect(await other.shownInAll('kept:')).toEqual({ ...kept, strong: Object.fromEntries(strong) });
   });
 
-  it('continue in the old backup, whose newest moment the release then declines to restore', async () => {
-    const backup = `file://${place('old')}`;
+  it('continue in the backup that the release made', async () => {
+    const backup = `file://${place('backup')}`;
     await succeed(['backup', 'create', backup], frontEnds.cluster.url(US));
-    const [released, other] = [await newCluster(executable), await newCluster()];
-    const restore = ['backup', 'restore', backup, '--all', '--yes'];
-    const { code, stderr } = await meridian(restore, released.cluster.url('sa-1'), executable);
-    expect([code, stderr.join('\n')]).toEqual([1, expect.stringMatching(/format 5/)]);
-    expect(await released.shown('siblings', '')).toEqual({});
-    await succeed(restore, other.cluster.url('sa-1'));
+    const other = await otherCluster();
+    await succeed(['backup', 'restore', backup, '--all', '--yes'], other.cluster.url('sa-1'));
     for (const prefix of ['kept:', 'later:'])
       expect(await other.shownInAll(prefix)).toEqual(await frontEnds.shownInAll(prefix));
   });

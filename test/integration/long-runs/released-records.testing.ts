@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { type Cluster, newCluster, type Shape } from '../../support/cluster.ts';
+import type { Cluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { ask } from '../../support/http.ts';
@@ -29,7 +29,7 @@ export type ShownInAll = Readonly<Record<Kind, Readonly<Record<string, Shown>>>>
 /** The clocks of the nodes differ a little, and the later of two concurrent writes must be the same in each run. */
 const BETWEEN_STEPS_MS = 15;
 
-/** A cluster whose nodes can each run another program, and that is used through both front ends. */
+/** A cluster that is used through both front ends. */
 export class FrontEnds {
   readonly cluster: Cluster;
   readonly #firstPort: number;
@@ -39,10 +39,9 @@ export class FrontEnds {
     this.#firstPort = firstPort;
   }
 
-  static async start(shape: Shape, executable?: string): Promise<FrontEnds> {
-    const cluster = await newCluster(shape);
+  static async start(cluster: Cluster): Promise<FrontEnds> {
     const frontEnds = new FrontEnds(cluster, await freeBasePort(cluster.nodes.length));
-    await Promise.all(cluster.nodes.map((node) => frontEnds.#start(node, executable)));
+    await Promise.all(cluster.nodes.map((node) => frontEnds.#start(node)));
     await cluster.waitUntilConnected();
     return frontEnds;
   }
@@ -53,17 +52,9 @@ export class FrontEnds {
     await client.putNamespace(NAMESPACES.lww, { conflict: 'lww' });
   }
 
-  /** Stops all nodes, and then starts them with the program of this checkout. */
-  async restartAll(): Promise<void> {
-    const { nodes } = this.cluster;
-    for (const node of nodes) expect((await this.cluster.process(node).stop()).code).toBe(0);
-    await Promise.all(nodes.map((node) => this.#start(node, undefined)));
-    await this.cluster.waitUntilConnected();
-  }
-
-  async #start(node: string, executable: string | undefined): Promise<void> {
+  async #start(node: string): Promise<void> {
     const args = ['--wan-lab', '--stop-delay-ms', '0', '--redis-listen', `127.0.0.1:${this.#portOf(node)}`];
-    await this.cluster.start(node, { executable, args });
+    await this.cluster.start(node, { args });
   }
 
   #portOf(node: string): number {

@@ -1,6 +1,6 @@
 // @module-tag release/upgrades
 
-import { NEWEST, RELEASES } from '../../released/releases.ts';
+import { OLDER_RELEASES } from '../../released/releases.ts';
 import { itOpensStoresOf } from '../released-stores.testing.ts';
 
-itOpensStoresOf(RELEASES.filter((release) => release !== NEWEST));
+itOpensStoresOf(OLDER_RELEASES);

@@ -1,4 +1,4 @@
-# What a cluster file gets for the programs of this release. Those of earlier releases send no credentials.
+# What the programs need in the cluster file. Most of their requests have no credentials.
 access:
   anonymous: [admin]
   certificates:

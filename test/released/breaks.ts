@@ -1,0 +1,59 @@
+import { expect } from 'vitest';
+import { NEWEST } from './releases.ts';
+
+/** The things of the last release that tests compare with today's. */
+export type Pin =
+  | 'HTTP API'
+  | 'error codes'
+  | 'command line'
+  | 'settings'
+  | 'leveldb metrics'
+  | 'postgres metrics'
+  | 'imports'
+  | 'HTTP program'
+  | 'client program'
+  | 'shell session';
+
+interface Break {
+  readonly pin: Pin;
+  /** The line that the pin's test reports, or the name of the program's step that fails. */
+  readonly difference: string;
+  /** Words of its entry under "Unreleased" in the changelog. */
+  readonly changelog: string;
+}
+
+/** What the last release documented, and no longer works by intention. */
+export const BREAKS: readonly Break[] = [
+  {
+    pin: 'HTTP program',
+    difference: 'overwrites a merge in its region with a put that has `refuse`',
+    changelog: 'gets `412` after a merge in its region',
+  },
+];
+
+export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;
+
+function listedBreaks(pin: Pin): readonly string[] {
+  return BREAKS.filter((listed) => listed.pin === pin).map(({ difference }) => difference);
+}
+
+export function expectOnlyListedBreaks(pin: Pin, differences: readonly string[]): void {
+  expect(differences.toSorted(), ADVICE).toEqual(listedBreaks(pin).toSorted());
+}
+
+/** Runs all steps in order. Those that are listed as breaks must fail, and no others. */
+export async function expectStepsToWork(
+  pin: Pin,
+  steps: readonly (readonly [name: string, run: () => unknown])[],
+): Promise<void> {
+  const failed: string[] = [];
+  for (const [name, run] of steps) {
+    try {
+      await run();
+    } catch (cause) {
+      if (!listedBreaks(pin).includes(name)) throw new Error(`"${name}" fails. ${ADVICE}`, { cause });
+      failed.push(name);
+    }
+  }
+  expectOnlyListedBreaks(pin, failed);
+}
