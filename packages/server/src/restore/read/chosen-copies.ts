@@ -38,23 +38,27 @@ export function findRetiredCopies(
 }
 
 /**
- * The copies that predate a loss of several disks. Example: A and B lost their disks on Tuesday, and A's copy is from
- * Monday. `losses/lost-disks.ts` later adds those of its writes that cannot contradict what clients have done since.
+ * The copies of stores whose backed-up data predates a loss of several disks. Example: A and B lost their disks on
+ * Tuesday, and A's copy is from Monday. `losses/lost-disks.ts` later adds those of its writes that cannot contradict
+ * what clients have done since.
  * A loss's `mark` is the time of its detection, on the scale of `versionByClock`.
  */
 export function findLostDiskCopies(copies: readonly StoreCopy[]): readonly StoreCopy[] {
   const losses = lossesKnownTo(copies).filter(({ stores }) => stores.length > 1);
-  const lostCopies = copies.filter(({ point, summary }) =>
-    losses.some(
-      ({ stores, mark }) =>
+  let remaining = copies;
+  // Earliest first, because the copies that a later loss omits still report the earlier losses when they are read again.
+  for (const { stores, mark } of losses.toSorted((a, b) => a.mark - b.mark)) {
+    const lostCopies = remaining.filter(
+      ({ point, summary }) =>
         stores.includes(point.store) &&
         versionByClock(point.atMs) < mark &&
         !summary?.losses.some((knownLoss) => knownLoss.mark >= mark),
-    ),
-  );
-  // The lost writes are added later only if a merged copy reports a loss. If none would, omit nothing.
-  const others = copies.filter(({ point }) => !lostCopies.some((one) => one.point.store === point.store));
-  return lossesKnownTo(others).length > 0 ? lostCopies : [];
+    );
+    const others = remaining.filter(({ point }) => !lostCopies.some((one) => one.point.store === point.store));
+    // The lost writes are added later only if a merged copy reports this loss. If none would, omit nothing for it.
+    if (lossesKnownTo(others).some((knownLoss) => knownLoss.mark === mark)) remaining = others;
+  }
+  return copies.filter((copy) => !remaining.includes(copy));
 }
 
 /**
