@@ -153,8 +153,7 @@ export const EXEMPTIONS = {
   },
   'unclear-count-outlives-delete': {
     why: 'The sibling that a put leaves in an object with too many counts outlives a delete by the same client.',
-    history: `wide: widen at 1; add at 1; send at 1 to 0; add at 1 burst; read at 0; save a=v1 at 0; send at 0 to 1;
-      save a=v2 at 1; drain at 1`,
+    history: 'wide: widen at 1; add at 1; send at 1 to 0; add at 1 burst; read at 0; save a=v1 at 1; drain at 1',
   },
   'created-after-lagging-delete': {
     why: 'Where the last writer wins, a new key is one with a deleted key that the deleting replica had not got.',

@@ -249,4 +249,17 @@ export const RARE_HISTORIES: readonly (readonly [about: string, history: string]
     save b=v3 at 0; merge a=v4 at 1; merge a=v5 at 0; send at 1 to 0; read at 0 client 1 valueContext; heal;
     save a=v6 at 0 client 1; update b=v7 at 0 valueContext`,
   ],
+  [
+    'a delete after a write-back at a store that lacked many increments',
+    'wide, lww: widen at 1; add at 1; heal; add at 1 burst; read at 1; save b=v1 at 0; send at 0 to 1; drain at 1',
+  ],
+  [
+    'a second write-back after that, beside a new increment',
+    'wide, lww: widen at 1; add at 1; heal; add at 1 burst; read at 1; save b=v1 at 0; add at 1; heal; save a=v2 at 1',
+  ],
+  [
+    'a delete after two write-backs, of which the first has missed many increments',
+    `wide: widen at 1; add at 1; send at 1 to 0; add at 1 burst; read at 0; save a=v1 at 0; send at 0 to 1;
+    save a=v2 at 1; drain at 1`,
+  ],
 ];

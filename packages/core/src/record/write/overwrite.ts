@@ -117,7 +117,7 @@ function foldedSibling(
 /** Replaces the changes at one path: drops those that the client has seen, and marks the counts that it saw in part. */
 function replaceAt(draft: Draft, path: Path, changes: readonly CrdtEntry[], seen: Context): void {
   const isReplaced = (change: CrdtEntry): boolean =>
-    covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen));
+    covers(seen.vector, change.dot) || (change.kind === 'count' && isFullyReplaced(change, seen, changes));
   draft.drop(changes.filter(isReplaced));
   if (path !== KEY_PATH && changes.every(({ kind }) => kind === 'field')) return;
   for (const [store, total] of seenTotalsAt(path, seen) ?? []) {

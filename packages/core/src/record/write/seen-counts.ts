@@ -15,8 +15,8 @@ import type { StoreId } from '../../base/ids.ts';
 import { type Context, OTHER_VALUE_DIGEST_OFFSET } from '../causality/context.ts';
 import type { Total } from '../causality/totals.ts';
 import { covers, descends, type VersionVector } from '../causality/version-vector.ts';
-import { liveCounts } from '../entries/counts.ts';
-import { type Count, groupByPath } from '../entries/crdt-entry.ts';
+import { lastMarkOf, liveCounts } from '../entries/counts.ts';
+import { type Count, type CrdtEntry, groupByPath } from '../entries/crdt-entry.ts';
 import { type CrdtTable, decodePageChanges } from '../entries/crdt-table.ts';
 import { ALL_FIELDS } from '../entries/early-marks.ts';
 import { digestOfText } from '../values/digests.ts';
@@ -53,20 +53,33 @@ export function seenTotalOf({ path, dot, earlier }: Count, context: Context): To
 }
 
 /**
- * Whether the client's write replaces the whole count. It does if the client has seen the count's latest total. If the
- * total that it saw is unknown, having seen the count's first increment is enough.
+ * Whether the client's write replaces the whole count. It does if the client has seen the count's latest total, or a
+ * part whose amount is unknown. `changes` are those at the count's path.
  */
-export function isFullyReplaced(count: Count, context: Context): boolean {
+export function isFullyReplaced(count: Count, context: Context, changes: readonly CrdtEntry[]): boolean {
   const total = seenTotalOf(count, context);
-  return total ? total.sequence >= count.dot.sequence : covers(context.vector, firstDotOf(count));
+  return total ? total.sequence >= count.dot.sequence : hasSeenUnmarkedPart(count, context, changes);
 }
 
 /** Whether the client has seen part of a field's count, with no record of how much. */
 export function hasSeenUnknownPartOfCount(table: CrdtTable, context: Context): boolean {
   const pages = table.pagesOfFields().filter(({ summary }) => summary.countsAndMarks > 0);
   const isUnknown = (count: Count): boolean =>
-    !covers(context.vector, count.dot) && covers(context.vector, firstDotOf(count)) && !seenTotalOf(count, context);
+    !covers(context.vector, count.dot) &&
+    !seenTotalOf(count, context) &&
+    hasSeenUnmarkedPart(count, context, table.at(count.path));
   return decodePageChanges(pages).some((change) => change.kind === 'count' && isUnknown(change));
+}
+
+/**
+ * Whether the client has seen increments of a count that no exact mark has replaced yet. If a mark, such as that of the
+ * client's own previous put, covers all that the client has seen, the write has nothing left to replace.
+ */
+function hasSeenUnmarkedPart(count: Count, { vector }: Context, changes: readonly CrdtEntry[]): boolean {
+  if (!covers(vector, firstDotOf(count))) return false;
+  const { store } = count.dot;
+  const mark = lastMarkOf(store, changes);
+  return !mark || mark.isInexact === true || mark.upTo < (vector.get(store) ?? 0);
 }
 
 /**
