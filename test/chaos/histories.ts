@@ -19,9 +19,6 @@ import { checkTags } from '../histories/tags.ts';
  */
 const UNSENT_MS = 250;
 
-/** A node that was paused reads within this time what came meanwhile. */
-const MOMENT_MS = 3_000;
-
 /** Error codes that no client should ever get. */
 const UNEXPECTED_ERRORS: ReadonlySet<string> = new Set(['INTERNAL', '500']);
 
@@ -93,29 +90,8 @@ export class Histories {
     this.#programs.push({ node, fromMs: atMs, isRelease });
   }
 
-  /**
-   * A change at a node of release 0.1.0 can wait until its time is over while another region is down. If a replica had the promise from a
-   * change stream before the question came, it rejects the question, and the node ignores that. After a pause on a busy machine, it also
-   * takes the others for dead until it has read what came meanwhile. What fails before any node runs another program is the release's own
-   * too.
-   */
-  #isFlawOfRelease({ at, calledMs, returnedMs, error }: Operation): boolean {
-    const program = this.#programOf(at, calledMs);
-    const isAlone = this.#programs.every(({ isRelease, fromMs }) => isRelease || fromMs > returnedMs);
-    if (isAlone || !program?.isRelease) return isAlone;
-    return error === 'OUTCOME_UNKNOWN' || (error === 'QUORUM_UNAVAILABLE' && this.#isSoonServed(at, returnedMs));
-  }
-
   #programOf(at: string | undefined, atMs: number): Program | undefined {
     return this.#programs.findLast(({ node, fromMs }) => node === at && fromMs <= atMs);
-  }
-
-  /** Whether the node has served a majority soon after this time. */
-  #isSoonServed(node: string | undefined, afterMs: number): boolean {
-    return operationsOf(this.registers.events).some(
-      ({ at, outcome, returnedMs }) =>
-        at === node && outcome === 'ok' && returnedMs > afterMs && returnedMs < afterMs + MOMENT_MS,
-    );
   }
 
   /** Requests that failed although their node was not restarting. For runs without any other fault. */
@@ -128,7 +104,7 @@ export class Histories {
     const isAtRestart = ({ at, calledMs, returnedMs }: Operation) =>
       this.#restarts.some(({ node, fromMs, toMs }) => at === node && calledMs <= toMs && returnedMs >= fromMs);
     return failed
-      .filter((one) => !isAtRestart(one) && !this.#isFlawOfRelease(one))
+      .filter((one) => !isAtRestart(one))
       .map(({ key, f, at, error, calledMs }) => ({
         check: 'failures elsewhere',
         key,

@@ -33,8 +33,6 @@ process.once('SIGTERM', () => process.exit(143));
  * because other work on the machine must not change a result.
  */
 const FOR_TESTS = { MERIDIAN_STOP_DELAY_MS: '0', MERIDIAN_QUEUE_MS_MAX: '0' };
-/** This release rejects settings that it does not know. */
-const WITHOUT_SETTINGS_FOR_TESTS = '/0.1.0-';
 
 /** Runs `bin/meridian`, and keeps its output. */
 export class MeridianProcess {
@@ -55,7 +53,7 @@ export class MeridianProcess {
       env: {
         ...withoutSettings(process.env),
         NO_COLOR: '1',
-        ...(executable.includes(WITHOUT_SETTINGS_FOR_TESTS) ? {} : FOR_TESTS),
+        ...FOR_TESTS,
         ...env,
       },
       stdio: ['ignore', 'pipe', 'pipe'],

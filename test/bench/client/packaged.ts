@@ -1,7 +1,7 @@
 // Finds the builds of the client that users import.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { globSync, mkdtempSync, readFileSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { COMMITS, type Release } from '../../released/releases.ts';
 import { ROOT, type Session } from '../session.ts';
@@ -17,16 +17,12 @@ export type PackagedClient = (options: object, load?: ClientLoad) => Library;
 /** The client of a checkout in which `npm run build` has run. */
 export function clientOfCheckout(checkout: string): PackagedClient {
   const url = importedUrl(checkout, 'meridian/client');
-  // Clients without the option never batch, and would warn about it.
-  const hasAutoBatch = globSync(join(checkout, 'packages/client/dist/**/*.js')).some((file) =>
-    readFileSync(file, 'utf8').includes('autoBatch'),
-  );
   return (options, load) => ({
     kind: 'meridian',
     url,
     options: {
       ...options,
-      ...(load?.isUnbatched && hasAutoBatch && { autoBatch: false }),
+      ...(load?.isUnbatched && { autoBatch: false }),
       ...(load?.isStrong && { namespace: STRONG_NAMESPACE }),
       ...(load?.call === 'userPut' && { consistency: 'session' }),
     },
@@ -34,7 +30,7 @@ export function clientOfCheckout(checkout: string): PackagedClient {
 }
 
 /**
- * Builds the client of a release from its commit, because `program.tar.gz` has only the command line.
+ * Builds the client of a release from its commit, because that of `program.tar.gz` is not the build that users import.
  * @throws Error if the commit is not in this clone
  */
 export function clientOfRelease(session: Session, release: Release): PackagedClient {

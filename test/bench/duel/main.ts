@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { releasedProgram } from '../../released/program.ts';
-import { NEWEST, RELEASES } from '../../released/releases.ts';
+import { NEWEST } from '../../released/releases.ts';
 import { readOptions, refuse, wholeNumber } from '../../simulation/arguments.ts';
 import { clientOfCheckout, clientOfRelease, type PackagedClient } from '../client/packaged.ts';
 import { ROOT, Session } from '../session.ts';
@@ -14,10 +14,10 @@ import { WORKLOADS as REQUEST_WORKLOADS } from './workloads.ts';
 
 const WORKLOADS = { ...REQUEST_WORKLOADS, ...CLIENT_WORKLOADS };
 const BUNDLE = 'packages/server/dist/main.js';
-const FLAGS_OF_RELEASES = ['--max-semi-space-size=32'];
+const FLAGS_OF_RELEASE = ['--max-semi-space-size=32'];
 const HELP = `Compares what a request costs in this checkout and in another build. It needs Linux.
 
-  --old WHAT     a built checkout, or a release that has a Redis port (default: ${NEWEST})
+  --old WHAT     a built checkout, or the last release, ${NEWEST} (default)
   --only A,B     workloads (default: all)
   --rounds N     rounds of each workload, each with new processes (default: 3)
   --length X     multiplies the requests of a round: 0.25 is enough to count rows (default: 1)
@@ -49,14 +49,14 @@ const length = Number(options.length);
 if (!(length > 0 && Number.isFinite(length))) refuse('--length must be a number above 0.');
 if (process.platform !== 'linux')
   refuse('The duel needs Linux, for its counters and to keep all processes on one core.');
-const release = RELEASES.find((one) => one === options.old);
+const release = options.old === NEWEST ? NEWEST : undefined;
 const old = release ? join(await releasedProgram(release), '../dist/main.js') : resolve(options.old, BUNDLE);
-if (!existsSync(old)) refuse(`${options.old} is neither a release nor a checkout in which \`npm run build\` has run.`);
+if (!existsSync(old)) refuse(`${options.old} is neither ${NEWEST} nor a checkout in which \`npm run build\` has run.`);
 let oldClient: PackagedClient | undefined;
 const builds: readonly Build[] = [
   {
     program: old,
-    nodeFlags: release ? FLAGS_OF_RELEASES : nodeFlagsIn(options.old),
+    nodeFlags: release ? FLAGS_OF_RELEASE : nodeFlagsIn(options.old),
     client: () => (oldClient ??= release ? clientOfRelease(session, release) : clientOfCheckout(resolve(options.old))),
   },
   { program: join(ROOT, BUNDLE), nodeFlags: nodeFlagsIn(ROOT), client: () => clientOfCheckout(ROOT) },
