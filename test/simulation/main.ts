@@ -36,7 +36,7 @@ if (values.help) {
   npm run sim -- --bug NAME --kind K --seeds 9  how many of these seeds find it
 
 A kind joins names with "+". The seed draws the workloads unless one is named, the faults likewise, and further settings.
-A kind that names a fault has the settings from cluster-of-0.5 on only if it names them too.
+A kind that names a fault has the settings from old-defaults on only if it names them too.
 
 Workloads:\n${list(WORKLOADS)}\n\nFaults:\n${list(FAULTS)}\n\nSettings:\n${list(SETTINGS)}\n\nShort forms:\n${list(GROUPS)}
 

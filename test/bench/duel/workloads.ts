@@ -91,7 +91,7 @@ function puts(path: string, keys: number, query = '') {
 
 let sequence = 0;
 
-/** Puts with ids, as one client sends them. Older releases ignore the ids. */
+/** Puts with ids, as one client sends them. */
 function putsWithIds(path: string, keys: number) {
   const request = (index: number): string => {
     const ticket = path === STRONG ? { timeMs: Date.now(), epoch: '1_0' } : undefined;

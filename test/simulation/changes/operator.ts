@@ -177,7 +177,7 @@ export class Operator {
     await this.settle();
   }
 
-  /** Like nodes of 0.10.0 and earlier, the nodes then erase no old copies by themselves. Each does so after its next start. */
+  /** The nodes then erase no old copies by themselves, like the stores that earlier releases have left. Each does so after its next start. */
   async changeOfflineKeepingOldCopies(edit: Edit): Promise<void> {
     await this.settle();
     await this.restartAll(edit);

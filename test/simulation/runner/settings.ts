@@ -25,7 +25,7 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
   'small-is-large': { about: 'small calls take the bulk lane, and small rows travel as deltas', share: 0.3 },
   'slow-bulk': { about: 'the bulk lane takes longer, so urgent messages overtake it', share: 0.15 },
   'skewed-clocks': { about: 'the clocks differ by up to a second, which counts as right', share: 0.8 },
-  'cluster-of-0.5': {
+  'old-defaults': {
     about: 'namespaces have one replica per region by default, and `default` has no hash tags',
     share: 0.15,
     round: 2,
@@ -40,7 +40,7 @@ export const SETTINGS: Readonly<Record<string, PartSpec>> = {
     about: 'there is one region of three stores, or of four with two-stores',
     share: 0.25,
     round: 2,
-    excludes: ['cluster-of-0.5', 'two-regions', 'five-regions', 'many-stores', 'shared-store'],
+    excludes: ['old-defaults', 'two-regions', 'five-regions', 'many-stores', 'shared-store'],
   },
   'small-pages': {
     about: 'the pages of listings, copies, repair and removal end after a few rows',
@@ -134,7 +134,7 @@ export function configure(cluster: SimulatedCluster, has: Run['has'], random: Se
   if (has('slow-bulk')) cluster.network.bulkDelayMs = random.pick([20, 60, 120]);
   if (has('skewed-clocks'))
     for (const member of cluster.members) member.clockOffsetMs = Math.round(random.between(-450, 450));
-  cluster.keepsOldDefaults = has('cluster-of-0.5');
+  cluster.keepsOldDefaults = has('old-defaults');
   if (has('small-pages')) cluster.pageBytesMax = random.pick([200, 600, 2_000]);
   if (has('small-caches')) cluster.cacheLimits = SMALL_CACHES;
   if (has('lease-reads'))

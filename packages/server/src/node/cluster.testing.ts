@@ -142,7 +142,7 @@ export function valuesOf({ values }: KeyReadResult): readonly string[] {
   return values.map(({ body }) => decoder.decode(body));
 }
 
-/** Prepares a cluster like one that began with 0.5.0. Its `default` has one replica per region, so other nodes forward requests. */
+/** Prepares a cluster like one from before `NEW_DEFAULTS_SINCE`. Its `default` has one replica per region, so other nodes forward requests. */
 export function withOldDefaults({ simulated }: TestCluster): void {
   simulated.keepsOldDefaults = true;
 }

@@ -5,7 +5,7 @@ import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { createSummarizer } from './summarize-store.ts';
 
-it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has passed that on as a loss', () => {
+it('tells a restore of lost disks, but of no rollback, even if release 0.6.0 has stored that as a loss too', () => {
   const clock = { wallMs: () => 0, monotonicMs: () => 0 };
   const context = stub<NodeContext>({
     clock,

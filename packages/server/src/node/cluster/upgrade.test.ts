@@ -9,7 +9,7 @@ const NODES = ['us-1', 'eu-1', 'ap-1'];
 /** Nodes tell each other their versions every half second. */
 const TOLD_MS = 1_500;
 
-/** Runs `play` on a cluster that an earlier release made, and whose nodes still run it. */
+/** Runs `play` on a cluster that the previous release made, and whose nodes still run it. */
 async function onReleased(
   regions: Regions,
   play: (cluster: TestCluster) => Promise<void>,

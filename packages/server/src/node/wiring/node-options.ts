@@ -61,7 +61,7 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** Why the Redis cache in front of the store is not in use. `undefined` if there is no problem. */
   readonly cacheProblem?: (() => string | undefined) | undefined;
   readonly processLoad?: () => ProcessLoad;
-  /** For the simulator: creates clusters and namespaces as release 0.5.0 did, with one replica per region. */
+  /** For the simulator: creates clusters and namespaces as before `NEW_DEFAULTS_SINCE`, with one replica per region. */
   readonly keepsOldDefaults?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
