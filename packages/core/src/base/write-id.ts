@@ -1,7 +1,7 @@
 // The id that the client attaches to a write over HTTP, so that nodes can detect duplicates.
 // docs/internals/retries.md describes the protocol.
 // The id is a parameter of the `Accept` header. A separate header would be blocked by a gateway's fixed CORS list, and a
-// query parameter would be rejected by older nodes, and would cost browsers a preflight per write.
+// query parameter would cost browsers a preflight per write.
 
 export interface WriteId {
   /** Random, and the same for all writes of a client. */

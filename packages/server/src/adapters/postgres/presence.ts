@@ -1,6 +1,6 @@
 // Detects two clusters sharing one database. Nodes of different clusters cannot connect to each other, so each running node
 // keeps a presence row in its database. An advisory lock would not work behind a pooler, and would be released when an idle
-// node disconnects. The rows are in "notes", the table of metadata entries, where earlier releases ignore them.
+// node disconnects. The rows are in "notes", the table of metadata entries.
 // A row's key is the column `tag`, and its JSON content is the column `notes`.
 
 import type { Clock } from '../../ports/clock.ts';

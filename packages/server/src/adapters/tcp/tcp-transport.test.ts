@@ -187,6 +187,18 @@ describe('the tcp transport', () => {
       );
     });
 
+    it('reports the oldest version that a peer accepts, at both ends', async () => {
+      const b = await start(B);
+      b.transport.requireVersion(PROTOCOL_VERSION);
+      expect(b.transport.oldestVersionOf(A)).toBeUndefined();
+      const a = await start(A);
+      await until(() => a.transport.isUp(B) && b.transport.isUp(A));
+      expect([a.transport.oldestVersionOf(B), b.transport.oldestVersionOf(A)]).toEqual([
+        PROTOCOL_VERSION,
+        PROTOCOL_VERSION_MIN,
+      ]);
+    });
+
     it('tells its versions to a node that only asks, and does not take that for a connection', async () => {
       const a = await start(A);
       expect(await a.transport.askVersions()).toEqual(new Map());

@@ -1,9 +1,15 @@
+import type { Sequence, StoreId } from '@meridian/core/base/ids';
 import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { ORIGIN, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { incrementRecord } from '@meridian/core/record/legacy/counter.testing';
+import { parseAmount } from '@meridian/core/record/values/amount';
 import { describe, expect, it } from 'vitest';
+import { PROTOCOL_METADATA } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { storedKey } from '../store/context.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 /** Nodes tell each other their versions every half second. */
@@ -231,9 +237,10 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       Object.assign(cluster.member('eu-1').process?.transport ?? {}, { oldestVersion: tooOld });
       // It does not respond at the start, so only its connection shows what it accepts.
       cluster.split('us-1', 'eu-1');
-      let [isFinished, sentToIt] = [false, 0];
+      let isFinished = false;
+      const sentKinds = new Set<number>();
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1') sentToIt += message[KIND] === ORIGIN ? 0 : 1;
+        if (from === 'us-1') sentKinds.add(message[KIND]);
         else if (message[KIND] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
             if (extra[0] === EXTRA.versions) extra[1] = ['0.11.0', tooOld, tooOld];
@@ -245,12 +252,40 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       await cluster.put('us-1', 'k', 'written meanwhile');
       await cluster.time.sleep(TOLD_MS);
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
-      expect(sentToIt).toBe(0);
+      // A node that is still starting pings only after it has seen an origin.
+      expect([...sentKinds]).toEqual([ORIGIN]);
       expect(await health()).toMatch(/eu-1.*its upgrade to 0\.11\.0 is not finished.*Stop all nodes/);
       isFinished = true;
       await cluster.settle();
       expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
       expect(await health()).not.toContain('0.11.0 is not finished');
+    }));
+});
+
+describe('a stopped cluster of release 0.3.0', () => {
+  // A replica with a converted record and one without would each drop the other's count.
+  it('keeps its records in their format while the nodes start one after another', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const key = storedKey('n');
+      const dot = { store: 'us-1.former' as StoreId, sequence: 1 as Sequence };
+      const record = encodeRecord(
+        incrementRecord(undefined, parseAmount('5')!, null, { dot, wallMs: 1, session: new Map() }),
+      );
+      const metadataEntries = new Map([[PROTOCOL_METADATA, '{"madeBy":12,"needed":12,"neededByAll":12}']]);
+      for (const node of NODES) {
+        await cluster
+          .member(node)
+          .process?.store.update([key], () => ({ writes: [{ key, record }], metadataEntries, result: undefined }));
+        cluster.crash(node);
+      }
+      for (const node of NODES) {
+        await cluster.start(node);
+        await cluster.settle();
+        expect(cluster.disk(node).durableRecord(key)).toEqual(record);
+      }
+      for (const node of NODES) expect(await increment(cluster, node)).toBe('no error');
+      await cluster.settle();
+      for (const node of NODES) expect(await cluster.get(node, 'n')).toEqual(['8']);
     }));
 });
 
