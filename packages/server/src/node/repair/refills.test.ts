@@ -117,7 +117,6 @@ it.each<[string, string, Situation, string]>([
   ['us', 'a request for consent gets no response', { response: new CallFailed('', true) }, 'REPLICA_UNAVAILABLE'],
   ['eu', 'it takes a new id', {}, 'started'],
   ['eu', 'it is bootstrapping already', { response: 'eu.a', eu: { isBootstrapped: false } }, 'started'],
-  ['eu', 'its node ignores the request', { response: 'eu.a' }, 'LAYOUT_CONFLICT'],
   ['eu', 'it is down', { eu: { isLive: false } }, 'LAYOUT_CONFLICT'],
   ['eu', 'the request gets no response', { response: new CallFailed('', true) }, 'OUTCOME_UNKNOWN'],
   ['eu', 'the request cannot be sent', { response: new CallFailed('', false) }, 'REPLICA_UNAVAILABLE'],

@@ -72,13 +72,7 @@ export class Refills {
       return { store };
     }
     const peer = liveNodeOf(this.#context, store);
-    const { storeId: idBefore, isBootstrapped } = peer;
-    const [id] = await sendRequest(this.#context, peer, { fields, result: absentResult, changesStore: true }, options);
-    // A refill gives the peer's store a new id.
-    if (id === idBefore && isBootstrapped)
-      throw conflict(
-        `${peer.node} has not begun a refill (copying its data again from the other stores). Check "meridian status", and try again.`,
-      );
+    await sendRequest(this.#context, peer, { fields, result: absentResult, changesStore: true }, options);
     return { store };
   }
 
