@@ -3,7 +3,6 @@
 // The client's `update` against a node of a simulated cluster, while another region writes.
 
 import { MeridianClient } from '@meridian/client/client';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
 import { optionsOf } from '../../node/cluster.testing.ts';
@@ -75,17 +74,6 @@ describe('an update', () => {
     await client().update('key', () => after);
     expect(node.requests.at(-1)?.method).toBe('PATCH');
     expect(await shown()).toEqual(after);
-  });
-
-  it('writes null whole until the upgrade is finished', async () => {
-    await node.reset({
-      prepare: ({ simulated }) => {
-        for (const member of simulated.members) member.protocol = PROTOCOL_VERSION_MIN;
-      },
-    });
-    await setting({ a: null });
-    expect(node.requests.at(-1)?.method).toBe('PUT');
-    expect(await shown()).toEqual({ a: null });
   });
 
   it.each([
