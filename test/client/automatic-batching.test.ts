@@ -372,7 +372,7 @@ describe('each call of a batch', () => {
   });
 });
 
-describe('a batch that a gateway or an older node', () => {
+describe('a batch that a gateway', () => {
   const increments = (client: MeridianClient) => Promise.allSettled(keys(2).map((key) => client.increment(key)));
 
   it.each([400, 403, 413, 429])(

@@ -21,7 +21,7 @@ export type Fault = 'lost-response' | 'crash' | 'down' | 'hang';
 export interface GatewayRules {
   /** They replace the node's response headers. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Rejects `?method=`, as nodes before 0.8.0 do, so that the client sends `PUT` and `DELETE`. */
+  /** Rejects `?method=`, as a node with `--query-overrides off` does, so that the client sends `PUT` and `DELETE`. */
   readonly needsPlainMethods?: boolean;
   /** Has no route for the requests that ask for the result of a write. */
   readonly rejectsLookups?: boolean;

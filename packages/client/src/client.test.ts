@@ -146,28 +146,6 @@ describe('MeridianClient', () => {
     });
   });
 
-  it('returns text as text, also if a node of an earlier release returns base64', async () => {
-    const text = (value: string) => ({
-      value: Buffer.from(value).toString('base64'),
-      encoding: 'base64',
-      contentType: 'text/plain',
-    });
-    const png = { value: 'iVBO', encoding: 'base64', contentType: 'image/png' };
-    const latin = { value: '6Q==', encoding: 'base64', contentType: 'text/plain' };
-    const shown = { value: '\ufeffh\u00e9', contentType: 'text/plain' };
-    const old = { ...text(shown.value), siblings: [text(shown.value), png] };
-    respond = ({ url }, response) =>
-      response.end(
-        JSON.stringify(url.startsWith('/kv/k') ? old : { items: [old, png, latin], results: [old, { status: 404 }] }),
-      );
-    const { head: _head, ...entry } = (await client().get('k')) ?? {};
-    const expected = { ...shown, siblings: [shown, png] };
-    expect(entry).toStrictEqual(expected);
-    expect((await client().listPage({})).items).toStrictEqual([expected, png, latin]);
-    expect(await client().batch([])).toStrictEqual([expected, { status: 404 }]);
-    expect(await client().ledger('k')).toStrictEqual([expected, png, latin]);
-  });
-
   it('writes an entry back with its media type and expiry', async () => {
     const ends = { context: 'c', expiresAt: '2026-12-01T00:00:00.000Z' };
     const png = { value: 'iVBO', encoding: 'base64', contentType: 'image/png' } as const;
@@ -190,9 +168,8 @@ describe('MeridianClient', () => {
     ]);
   });
 
-  it('removes what proxies and response formats add to an entity tag', async () => {
-    for (const ifMatch of ['W/"v3.1"', '"v3.1-raw"', '"v3.1-gzip"', 'v3.1-raw'])
-      await client().put('k', 1, { ifMatch });
+  it('sends entity tags as strong ones, in quotes', async () => {
+    for (const ifMatch of ['W/"v3.1"', 'v3.1']) await client().put('k', 1, { ifMatch });
     expect(new Set(seen.map(({ headers }) => headers['if-match']))).toEqual(new Set(['"v3.1"']));
     await client().put('k', 1, { ifMatch: '"v3.1", W/"v4.1"' });
     expect(seen.at(-1)?.headers['if-match']).toBe('"v3.1", "v4.1"');

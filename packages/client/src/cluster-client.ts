@@ -14,9 +14,8 @@ import { expectNoOptions, validateOptions } from './arguments/given-options.ts';
 import { argumentText, argumentTexts, type Json, jsonObject } from './arguments/json-text.ts';
 import { namespacePath, type Path, path, segment } from './arguments/paths.ts';
 import { LIMIT, NUMBER, optional, TEXT, validateArgument } from './arguments/validators.ts';
-import { createNamespace } from './calls/create-namespace.ts';
 import { ensureSuccess } from './http/responses.ts';
-import type { Requests } from './requests/requests.ts';
+import { JSON_BODY, type Requests } from './requests/requests.ts';
 
 /**
  * The extra wait for `sync`, which can be slow. Some platforms abort a request after five minutes without a response.
@@ -105,11 +104,13 @@ export class ClusterClient {
   /**
    * Creates a namespace. Of several calls with the same name, in any regions, only one succeeds. The
    * name of a dropped namespace can be reused.
-   * @throws MeridianRequestError CONDITION_FAILED if the namespace exists. NAMESPACE_CONFLICT if a node
-   * before 0.8.0 found it created concurrently, and may have changed its settings.
+   * @throws MeridianRequestError CONDITION_FAILED if the namespace exists.
    */
   async createNamespace(name: string, settings: Api.NamespaceSettings = {}): Promise<Api.NamespaceInfo> {
-    return createNamespace(this.#requests, name, argumentText('settings', withNullLimits(settings)));
+    const body = argumentText('settings', withNullLimits(settings));
+    const headers = { ...JSON_BODY, 'if-none-match': '*' };
+    const response = await this.#requests.connection.send({ method: 'PUT', path: namespacePath(name), headers, body });
+    return this.#requests.withField<Api.NamespaceInfo>(this.#requests.json(ensureSuccess(response)), 'mode');
   }
 
   /** Creates a namespace, or changes the given settings of an existing one. Changing `placement` moves its data. */
@@ -239,7 +240,7 @@ export class ClusterClient {
     return this.#list(path`/admin/requests`, 'requests');
   }
 
-  /** This node's metrics for the last hour, and its recent events. Not supported by nodes before 0.4.0. */
+  /** This node's metrics for the last hour, and its recent events. */
   async history(): Promise<Api.NodeHistory> {
     return this.#requests.withList<Api.NodeHistory>(await this.#requests.ask('GET', path`/admin/history`), 'periods');
   }
@@ -401,7 +402,7 @@ export class ClusterClient {
 
   /**
    * Dry run of a layout change: reports which data would move. Without `layout`, plans a rebalance of each
-   * region's stores. An older node that cannot change the layout then reports only how balanced the stores are.
+   * region's stores.
    * @throws MeridianRequestError LAYOUT_CONFLICT if the change is impossible, with the reason
    */
   async planLayout(layout?: Api.WantedLayout): Promise<Api.LayoutPlan> {
@@ -452,7 +453,7 @@ export class ClusterClient {
     return this.#requests.withList<Api.LayoutChange>(response, 'waitingFor');
   }
 
-  /** Compares the replicas of a key, without repairing them. Needs the permissions `read` and `monitor`, and a node of 0.9.0 or later. */
+  /** Compares the replicas of a key, without repairing them. Needs the permissions `read` and `monitor`. */
   async inspectKey(key: string, options?: Pick<RequestOptions, 'namespace'>): Promise<Api.KeyInspection> {
     const namespace = this.#requests.namespaceOf(validateOptions('inspectKey', options, RING));
     const query = {
@@ -492,7 +493,7 @@ export class ClusterClient {
     return this.#requests.ask('GET', path`/admin/metrics`);
   }
 
-  /** The node's rates, latency, errors, lag, keys and memory. Nodes up to 0.8.0 reject it with `INVALID_PARAMETER`. */
+  /** The node's rates, latency, errors, lag, keys and memory. */
   async metricsSummary(): Promise<Api.MetricsSummary> {
     const response = await this.#requests.ask('GET', path`/admin/metrics`, undefined, { query: { format: 'summary' } });
     return this.#requests.withList<Api.MetricsSummary>(response, 'unreachablePeers');

@@ -198,7 +198,7 @@ const OPERATIONS: readonly (readonly [Record<string, unknown>, Arguments])[] = [
 
 let sent: unknown[] = [];
 
-/** Records what a node would understand. It rejects all writes, and responds to reads so that `update` and `createNamespace` go on. */
+/** Records what a node would understand. It rejects all writes, and responds to reads so that `update` goes on. */
 async function node(input: unknown, { method, headers, body }: RequestInit = {}): Promise<Response> {
   const { pathname, searchParams } = new URL(input as string);
   const [route = '', ...rest] = pathname.split('/kv/');
@@ -397,22 +397,33 @@ it.each<[string, unknown[], object]>([
     ['k', 1, { ttlSeconds: 60n, context: 'c\n' }],
     { content: { ttl: 60 }, headers: { 'meridian-context': 'c' } },
   ],
-  ['put', ['k', 1, { ttl: 'null', schema: false, signal: null, namespace: null }], { content: { ttl: null } }],
+  ['put', ['k', 1, { ttl: null, schema: false, signal: null, namespace: null }], { content: { ttl: null } }],
   ['put', ['k', 1, { expiresAt: new Date(0) }], { content: { expiresAt: '1970-01-01T00:00:00.000Z' } }],
   ['putRaw', ['k', 'x', 'image/png', { ttlSeconds: '60' }], { query: { ttl: '60' } }],
   ['putText', ['k', Buffer.from('[1]\n')], { content: { value: [1] } }],
   ['get', ['k', Object.create({ timeoutMs: '500' })], { headers: { 'meridian-timeout': '500' } }],
   [
     'list',
-    [{ prefix: 7, pageSize: '5', reverse: 'true', cursor: 0 }],
+    [{ prefix: 7, pageSize: '5', reverse: true, cursor: 0 }],
     { query: { prefix: '7', limit: '5', reverse: 'true' } },
   ],
-  ['deletePrefix', ['k', { dryRun: '1' }], { query: { dryRun: 'true' } }],
   [
     'batch',
     [[{ op: 'increment', key: { toJSON: () => 'id' }, merge: undefined }]],
     { content: { operations: [{ key: 'id' }] } },
   ],
-])('still takes what plain JavaScript could pass to %s in earlier releases (%#)', async (method, given, request) => {
+])('converts the arguments of %s that have one clear meaning (%#)', async (method, given, request) => {
   expect((await outcomeOf(() => call(method, given), undefined)).sent).toMatchObject([request]);
+});
+
+it.each<[string, unknown[]]>([
+  ['deletePrefix', ['k', { dryRun: 'yes' }]],
+  ['deletePrefix', ['k', { dryRun: 1 }]],
+  ['dropNamespace', ['a', { purge: 'false' }]],
+  ['merge', ['k', {}, { create: 0 }]],
+  ['put', ['k', 1, { ttl: 'null' }]],
+])('%s rejects %j, and sends nothing', async (method, given) => {
+  sent = [];
+  await expect(call(method, given)).rejects.toMatchObject({ code: 'INVALID_PARAMETER' });
+  expect(sent).toEqual([]);
 });

@@ -70,7 +70,7 @@ export const NUMBER: Sort = {
 
 export const TTL: Sort = {
   ...NUMBER,
-  meaning: (odd) => (odd === null || odd === 'null' || odd === Number.POSITIVE_INFINITY ? null : NUMBER.meaning(odd)),
+  meaning: (odd) => (odd === null || odd === Number.POSITIVE_INFINITY ? null : NUMBER.meaning(odd)),
 };
 
 /** Nodes take whole milliseconds, and a timeout is at least one. */
@@ -109,10 +109,7 @@ export const HEADER: Sort = {
 
 export const FLAG: Sort = {
   samples: [true, false],
-  meaning: (odd) => {
-    if ([true, 1, '1', 'true'].includes(odd as never)) return true;
-    return [false, 0, '0', 'false', ''].includes(odd as never) ? false : NONSENSE;
-  },
+  meaning: (odd) => (typeof odd === 'boolean' ? odd : NONSENSE),
 };
 
 /** What is sent as JSON, and left to the node to judge. */

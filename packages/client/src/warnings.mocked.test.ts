@@ -19,8 +19,6 @@ async function warningsOf(call: Call): Promise<unknown[]> {
     const isStrong = (url as string).includes('/exact/');
     if ((url as string).endsWith('/new') && init?.method === 'GET')
       return Response.json({ code: 'KEY_NOT_FOUND' }, { status: 404 });
-    if (typeof init?.body === 'string' && init.body.includes('removeWith'))
-      return Response.json({ code: 'INVALID_BODY' }, { status: 400 });
     if ((url as string).endsWith('/small')) return Response.json({ key: 'small', value: {} }, { headers: EVENTUAL });
     if ((url as string).endsWith('/split')) {
       const siblings = [{ value: { tag: 'a' } }, { value: { tag: 'b' } }];
@@ -48,7 +46,6 @@ it.each<[string, Call]>([
   ['is a bigint', (client) => client.batch([{ op: 'merge', key: 'k', merge: { id: 1n } }])],
   ['is a bigint', (client) => client.update('new', () => ({ id: 1n }))],
   ['writes the whole value', (client) => client.update('small', () => ({ a: 1 }), { pxat: 4e12 } as object)],
-  ['upgrade is finished', (client) => client.update('small', () => ({ a: null }))],
   ['cannot set the type', (client) => client.update('small', () => ({}), { contentType: 'application/ld+json' })],
   ['replaced the loser', (client) => client.update('split', () => ({ tag: 'c' }))],
   ['left siblings', (client) => client.update('split', () => ({ tag: 'a', more: 1 }))],

@@ -6,7 +6,7 @@ import { type Runtime, startRuntime } from '../../runtimes/runtimes.ts';
 import type { Setup } from '../../runtimes/scenarios.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 
-/** What a gateway had to list for the client of 0.8.0. */
+/** The lists of a gateway that does not expose `Meridian-Ticket`. */
 const FIXED_CORS_LISTS = {
   'access-control-allow-headers':
     'Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Meridian-Context, Meridian-Guess, ' +
@@ -114,7 +114,7 @@ describe.each(['node', 'deno@2.9.6', 'bun@1.3.11', 'bun@1.4.0', 'bun@1.5.0', 'ch
     });
 
     if (isBrowser) {
-      it('applies writes once behind the fixed CORS lists of 0.8.0, but does not fail over', async () => {
+      it('applies writes once behind fixed CORS lists without the ticket, but does not fail over', async () => {
         const setup = { namespace: 'exact', headers: FIXED_CORS_LISTS };
         const resent = await run({ ...setup, fault: 'lost-response', writes: ALL_WRITES });
         expect(resent).toMatchObject({ results: THEIR_RESULTS, lost: 5 });

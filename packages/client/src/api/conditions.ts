@@ -1,6 +1,6 @@
 // Validates the conditions of a client's write (compare-and-set, idempotency key), and turns them into HTTP headers.
 
-import { parseEtags, versionTagOf } from '../../../core/src/base/entity-tags.ts';
+import { parseEtags } from '../../../core/src/base/entity-tags.ts';
 import { MeridianRequestError } from './errors.ts';
 
 /** Conditions for a write. Only strong namespaces accept them; others respond with CONDITION_NEEDS_STRONG_NAMESPACE. */
@@ -43,8 +43,7 @@ export function conditionHeaders(conditions: WriteConditions): { readonly [name:
 
 /**
  * Normalizes the entity tags for `If-Match`. Adds missing quotes, which a shell may have removed: without
- * them, the tag would match nothing. Removes suffixes added by a proxy or for the response format,
- * because nodes of earlier releases recognize only the bare version tag.
+ * them, the tag would match nothing.
  */
 function normalizeEntityTags(text: string): string {
   if (!/^[ -~]*$/.test(text)) {
@@ -58,5 +57,5 @@ function normalizeEntityTags(text: string): string {
     throw new MeridianRequestError(400, 'INVALID_PARAMETER', detail, { parameter: 'If-Match' });
   }
   const tags = text.includes('"') ? parseEtags(text) : [text];
-  return tags.map((tag) => `"${versionTagOf(tag)}"`).join(', ');
+  return tags.map((tag) => `"${tag}"`).join(', ');
 }

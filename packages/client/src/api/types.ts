@@ -78,7 +78,7 @@ export interface ValueSeen<Value = unknown> {
 
 /** One of several concurrent values. */
 export interface SiblingSeen<Value = unknown> extends ValueSeen<Value> {
-  /** Pass it to a write, which then replaces this value and keeps the others. Nodes before 0.3.0 do not send it. */
+  /** Pass it to a write, which then replaces this value and keeps the others. */
   readonly valueContext?: string;
 }
 
@@ -205,16 +205,16 @@ export interface ListRange {
   readonly start?: string | undefined;
   /** Exclusive. */
   readonly end?: string | undefined;
-  /** Lists in descending order. Nodes before 0.3.0 do not support it. */
+  /** Lists in descending order. */
   readonly reverse?: boolean | undefined;
   /** The number of keys per page. */
   readonly pageSize?: number | undefined;
   /** An alias of `pageSize`, as in the HTTP API. */
   readonly limit?: number | undefined;
   readonly values?: boolean | undefined;
-  /** Adds `bytes` to each key. Requires the read permission, and nodes of 0.9.0 or later. */
+  /** Adds `bytes` to each key. Requires the read permission. */
   readonly sizes?: boolean | undefined;
-  /** Lists only the keys that have `siblings` or `overruled`. Nodes before 0.6.0 reject it. */
+  /** Lists only the keys that have `siblings` or `overruled`. */
   readonly conflicts?: boolean | undefined;
   /** The `cursor` of a page of the same range. The listing continues after that page. */
   readonly cursor?: string | undefined;
@@ -297,7 +297,7 @@ export interface NamespaceSettings {
   readonly partitionBy?: 'tag' | 'namespace' | 'key';
   readonly defaultTtl?: number | null;
   readonly ledger?: { readonly keepSeconds: number };
-  /** The maximum total size of the keys and values in bytes, each counted once. `null`: unlimited. Nodes before 0.2.0 do not support it. */
+  /** The maximum total size of the keys and values in bytes, each counted once. `null`: unlimited. */
   readonly quotaBytes?: number | null;
   /**
    * How long deleted and expired keys are retained on disk, and thus how long a watcher may be
@@ -409,7 +409,7 @@ export interface WanChange {
   readonly rtt?: Readonly<Record<string, number>>;
   /** The fraction of messages to delay as if they were lost and retransmitted, from 0 to 0.9. */
   readonly loss?: number;
-  /** Changes the links of all other nodes too. Nodes before 0.3.0 do not support it. */
+  /** Changes the links of all other nodes too. */
   readonly everywhere?: boolean;
 }
 
@@ -423,7 +423,7 @@ export interface WanStatus {
   readonly split: readonly (readonly [string, string])[];
   /** Pairs of regions whose link is cut from the first to the second only. */
   readonly oneWay: readonly (readonly [string, string])[];
-  /** Pairs of regions whose direct link is down. Nodes of 0.4.0 report neither this nor `mbit`. */
+  /** Pairs of regions whose direct link is down. */
   readonly cut?: readonly (readonly [string, string])[];
   /** The bandwidth in Mbit/s of the links that have a limit, by `region|region` in either order. */
   readonly mbit?: Readonly<Record<string, number>>;

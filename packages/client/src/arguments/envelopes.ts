@@ -35,7 +35,7 @@ export async function contentOf(value: unknown, options: PutOptions = {}, digits
 export function valueFields(value: unknown, { contentType, encoding }: PutOptions, digits?: Digits): JsonMembers {
   const bytes = asBytes(value);
   if (bytes) return bytesFields(bytes, contentType ?? BYTES_MEDIA);
-  // Nodes of earlier releases accept text as base64 only.
+  // Text is sent as base64, whose size is bounded. JSON escapes can take six bytes per character.
   if (
     encoding === undefined &&
     contentType !== undefined &&

@@ -17,8 +17,7 @@ const RACES = {
 
 /**
  * Warns if a write that was applied in an eventual namespace used the level `strong`. The caller probably expects that
- * level to prevent the race in `RACES`, as it would in other databases. Such calls cannot be rejected, because programs
- * written for earlier releases make them.
+ * level to prevent the race in `RACES`, as it would in other databases.
  */
 export function warnOfStrongLevel(write: keyof typeof RACES, options: RequestOptions, defaults: Defaults): void {
   if ((options.consistency ?? defaults.consistency) !== 'strong') return;

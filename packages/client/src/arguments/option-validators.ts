@@ -1,10 +1,5 @@
 // Validates the options that an application passes to the client, since JavaScript callers have no type checks.
-// Each option has a validator, called its *kind*. The imported helpers:
-// - `fitting(description, test)` builds a validator from a predicate. The description goes into the error message.
-// - `optional(kind, ...values)` builds one that treats `null` and the listed values as if the option were absent.
-// - `taken(name, value, kind)` runs a validator, and returns the accepted value.
-// The imported validators that are easy to confuse:
-// - `BOOLEAN` accepts booleans. `FLAG` also accepts words and numbers, such as `'yes'` and 1.
+// Each option has a validator, called its *kind*. Some are easy to confuse:
 // - `NUMBER` accepts finite numbers. `LIMIT` also accepts `Infinity`.
 // - `TEXT` accepts any valid Unicode. `HEADER` accepts only text that an HTTP header can carry.
 // - `TTL` (seconds) and `TIME` (a date) take `null` to mean that the value never expires. So they are not `optional`.
@@ -14,7 +9,6 @@ import {
   BOUND,
   ENDPOINT,
   ENDPOINTS,
-  FLAG,
   HEADER,
   isRecord,
   LIMIT,
@@ -100,31 +94,31 @@ const KINDS = {
   end: optional(BOUND),
   // 0 counts as no cursor, because programs ported from Redis start a scan with it.
   cursor: optional(TEXT, '', 0, false),
-  reverse: optional(FLAG),
-  values: optional(FLAG),
-  conflicts: optional(FLAG),
-  sizes: optional(FLAG),
+  reverse: optional(BOOLEAN),
+  values: optional(BOOLEAN),
+  conflicts: optional(BOOLEAN),
+  sizes: optional(BOOLEAN),
   pageSize: optional(LIMIT),
   batchSize: optional(LIMIT),
   count: optional(LIMIT),
   limit: optional(LIMIT),
   maxItems: optional(LIMIT),
-  dryRun: optional(FLAG),
+  dryRun: optional(BOOLEAN),
   onProgress: optional(FUNCTION, false),
 
-  forUpdate: optional(FLAG),
-  readOnly: optional(FLAG),
+  forUpdate: optional(BOOLEAN),
+  readOnly: optional(BOOLEAN),
   retryForMs: optional(LIMIT),
   waitMs: optional(LIMIT),
   progressMs: optional(NUMBER),
   onError: optional(FUNCTION, false),
 
   roles: VALIDATED_LATER,
-  purge: optional(FLAG),
-  replace: optional(FLAG),
-  repeated: optional(FLAG),
+  purge: optional(BOOLEAN),
+  replace: optional(BOOLEAN),
+  repeated: optional(BOOLEAN),
   publicKey: TEXT,
-  takeOver: optional(FLAG),
+  takeOver: optional(BOOLEAN),
 } satisfies Record<string, Validator<unknown>>;
 
 export type OptionName = keyof typeof KINDS;

@@ -60,11 +60,10 @@ export const LIMIT: Validator<number> = {
   take: (given) => (given === Number.POSITIVE_INFINITY ? given : NUMBER.take(given)),
 };
 
-/** Seconds, or `null` for no expiry. `Infinity` and the string `'null'`, as in a query string, also become `null`. */
+/** Seconds, or `null` for no expiry. `Infinity` also becomes `null`. */
 export const TTL: Validator<number | null> = {
   what: 'a number of seconds, or null for a value that never expires.',
-  take: (given) =>
-    given === null || given === 'null' || given === Number.POSITIVE_INFINITY ? null : NUMBER.take(given),
+  take: (given) => (given === null || given === Number.POSITIVE_INFINITY ? null : NUMBER.take(given)),
 };
 
 /** Rejects lone surrogates: UTF-8 cannot encode them, so the node would receive a different character. */
@@ -104,34 +103,18 @@ export const HEADER: Validator<string> = {
   },
 };
 
-const YES = /^(?:true|1|yes|on)$/i;
-const NO = /^(?:false|0|no|off|)$/i;
-
-/** A boolean, also given as a word or a number. Does not use truthiness, because `purge: 'false'` must not purge. */
-export const FLAG: Validator<boolean> = {
-  what: 'true or false.',
-  take: (given) => {
-    if (typeof given === 'boolean') return given;
-    if (typeof given !== 'string' && typeof given !== 'number') return INVALID;
-    return YES.test(String(given)) || (NO.test(String(given)) ? false : INVALID);
-  },
-};
-
-/** A stricter `FLAG`: accepts only `true`, and `false`, 0 or `''`. Rejects 1, and words such as `'yes'` or `'no'`. */
-export const BOOLEAN: Validator<boolean> = {
-  what: FLAG.what,
-  take: (given) => (given && given !== true ? INVALID : FLAG.take(given)),
-};
+/** Does not use truthiness, because `purge: 'false'` must not purge. */
+export const BOOLEAN = validatorOf<boolean>('true or false.', (given) => typeof given === 'boolean');
 
 export const SESSION: Validator<boolean | string> = {
   what: 'true, false or the `session` of another client.',
-  take: (given) => (typeof given === 'string' ? HEADER.take(given) : FLAG.take(given)),
+  take: (given) => (typeof given === 'string' ? HEADER.take(given) : BOOLEAN.take(given)),
 };
 
 /** The option `receipt`: whether to request a report of how each request was served, or a function that receives it. */
 export const RECEIPT: Validator<unknown> = {
   what: 'true, false or a function.',
-  take: (given) => (typeof given === 'function' ? given : FLAG.take(given)),
+  take: (given) => (typeof given === 'function' ? given : BOOLEAN.take(given)),
 };
 
 /** Rejects `?` and `#`, after which the request path would become part of the query, or be dropped. */

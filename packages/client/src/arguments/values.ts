@@ -16,20 +16,13 @@ export function collectionKindOf({ contentType }: Partial<ValueSeen>): 'hash' | 
   return contentType === COLLECTION_MEDIA.set ? 'set' : undefined;
 }
 
-interface WithSiblings extends Partial<ValueSeen> {
-  readonly siblings?: readonly ValueSeen[];
-}
-
-/** Converts base64 to text, because nodes of earlier releases send text as base64. */
-export function withText<Entry extends WithSiblings>(entry: Entry): Entry {
-  const { siblings } = entry;
-  const converted = siblings ? { ...entry, siblings: siblings.map(withText) } : entry;
-  const { value, encoding, contentType } = converted;
-  if (encoding === undefined || contentType === undefined || typeof value !== 'string') return converted;
+/** Turns an envelope that the client has built into what a read would return: text that it sends as base64 is a string again. */
+export function withText(envelope: ValueSeen): ValueSeen {
+  const { encoding, ...rest } = envelope;
+  const { value, contentType } = rest;
+  if (encoding === undefined || contentType === undefined || typeof value !== 'string') return envelope;
   const text = valueForm(contentType) === 'text' ? decodeBase64Text(value) : undefined;
-  if (text === undefined) return converted;
-  const { encoding: _encoding, ...rest } = converted;
-  return { ...rest, value: text } as Entry;
+  return text === undefined ? envelope : { ...rest, value: text };
 }
 
 /** Decodes base64 to text. `undefined` if the input is not base64 of valid UTF-8. */
@@ -50,7 +43,7 @@ interface WithContexts {
 
 /**
  * The context with which a write replaces only one of a key's concurrent values: the first sibling (the winner), or the
- * entry itself if it is a sibling. `undefined` if there is no conflict, or the node is older than 0.3.0.
+ * entry itself if it is a sibling. `undefined` if there is no conflict.
  */
 export function contextOfWinner(entry: WithContexts | undefined): string | undefined {
   return entry?.siblings?.[0]?.valueContext ?? entry?.valueContext;

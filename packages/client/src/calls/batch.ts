@@ -4,7 +4,6 @@ import { MeridianRequestError, notMeridianError } from '../api/errors.ts';
 import type { RequestOptions } from '../api/options.ts';
 import type { BatchOperation, BatchResult } from '../api/types.ts';
 import { type Json, jsonArray, jsonObject } from '../arguments/json-text.ts';
-import { withText } from '../arguments/values.ts';
 import type { HttpResponse } from '../http/messages.ts';
 import { mayBeApplied, outcomeOfCode } from '../http/outcomes.ts';
 import { JSON_BODY, type Requests, type SafeRequest } from '../requests/requests.ts';
@@ -59,8 +58,7 @@ export async function sendBatch(
       },
       options,
     );
-    // `withText` decodes text values that arrived as base64.
-    return requests.listIn<BatchResult>(requests.json(response), 'results').map(withText);
+    return [...requests.listIn<BatchResult>(requests.json(response), 'results')];
   };
   const results = await send(operations, BATCH_WAIT_MS);
   while (untriedEndpoints?.length && performance.now() < retryDeadlineMs) {

@@ -33,7 +33,7 @@ export interface FieldChanges {
 }
 
 /**
- * The merge that turns `before` into `after`. Unless a field becomes `null`, this is a plain merge patch, which 0.6.0 nodes also accept.
+ * The merge that turns `before` into `after`. Unless a field becomes `null`, this is a plain merge patch.
  */
 export function changesBetween(before: Fields, after: Fields): FieldChanges {
   // Removals are first marked with a random string, to tell them from fields that are set to `null`.

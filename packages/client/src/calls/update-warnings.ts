@@ -1,5 +1,5 @@
 // Warnings about effects of the client's `update` (read-modify-write) that its caller may not expect. In an eventual
-// namespace, `update` normally writes only the changed fields (a *merge*). The first four warnings say why it wrote the
+// namespace, `update` normally writes only the changed fields (a *merge*). The first three warnings say why it wrote the
 // whole value instead. The last two are about concurrent values (siblings) that the caller's function never saw.
 
 import { warnOnce } from '../arguments/given-options.ts';
@@ -13,7 +13,6 @@ const WARNINGS = {
   expiry: `A partial update supports \`ttlSeconds\` but not \`expiresAt\`, ${WRITES_WHOLE_VALUE}`,
   type: `A partial update cannot set the type of a value (\`contentType\`), ${WRITES_WHOLE_VALUE}`,
   size: `The JSON value is too large for a partial update, ${WRITES_WHOLE_VALUE}`,
-  upgrade: `Until its upgrade is finished, the cluster cannot apply this change (such as setting a field to null) as a partial update, ${WRITES_WHOLE_VALUE}`,
   siblingsLeft: `\`update\` has left siblings behind: concurrent values that its function never saw. ${REMEDY}`,
   loserReplaced: `\`update\` has replaced the loser of a write conflict without seeing it: its function gets only the first of the siblings (concurrently written values). ${REMEDY}`,
 };

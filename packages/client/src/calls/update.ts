@@ -57,7 +57,7 @@ interface KeyOperations {
   /** The exact text of the integers beyond 2^53 that the last `read` rounded, so that they are written back intact. */
   digits(): Digits | undefined;
   /** Releases the reservation that `options` identifies. */
-  giveTurnBack(options: RequestOptions): Promise<void>;
+  releaseReservation(options: RequestOptions): Promise<void>;
 }
 
 type Change<Value> = (value: Value | undefined) => Value | Promise<Value>;
@@ -87,7 +87,7 @@ export async function update<Value>(
   try {
     return (await run.attempt()) ?? (await retries.run(`${namespace ?? ''}/${key}`, signal, retryUntilWritten));
   } catch (error) {
-    run.giveTurnBack();
+    run.releaseReservation();
     throw error;
   }
 }
@@ -201,7 +201,11 @@ class Update<Value> {
       // No field merge was written, so put the whole value. If a field merge was ruled out unexpectedly, `outcome`
       // names the warning that says why.
       if (await this.#wouldReviveExpiredKey()) return undefined;
-      const written = await this.#put(value, putOptions);
+      const written = await this.#client.put(this.#key, value, {
+        ...putOptions,
+        ...this.#writeOptions,
+        context: putOptions.context,
+      });
       if (outcome && isOfEventualNamespace(written.head)) warnOf(outcome);
       if (values && !combinesSiblings) warnOf('siblingsLeft');
       return { ...written, value };
@@ -213,9 +217,9 @@ class Update<Value> {
   }
 
   /** Releases the reservation, if this update has one. */
-  giveTurnBack(): void {
+  releaseReservation(): void {
     const options = { namespace: this.#options.namespace, timeoutMs: RELEASE_TIMEOUT_MS, ...this.#reservation };
-    if (this.#reservation) this.#client.giveTurnBack(options).catch(() => undefined);
+    if (this.#reservation) this.#client.releaseReservation(options).catch(() => undefined);
   }
 
   async #read(extraOptions?: WithReservation | WithOptimisticRead): Promise<Finding<Value> & WithOptimisticRead> {
@@ -262,8 +266,7 @@ class Update<Value> {
    * Writes a field merge. If that is impossible, writes nothing and returns the reason, as the name of a warning:
    * - `expiry`: a field merge cannot set `expiresAt`;
    * - `type`: it cannot change the value's type;
-   * - `size`: the value is too large;
-   * - `upgrade`: the cluster does not support this field merge until it is upgraded.
+   * - `size`: the value is too large.
    */
   async #writeChangedFields(
     oldFields: Fields | undefined,
@@ -291,8 +294,6 @@ class Update<Value> {
       if (!(error instanceof MeridianRequestError)) throw error;
       if (error.code === 'VALUE_TOO_LARGE') return 'size';
       if (error.code === 'WRONG_TYPE' && entry?.contentType !== undefined) return 'type';
-      // A merge that sets a field to `null` has `removeWith` in its body, which 0.6.0 nodes reject as INVALID_BODY.
-      if (error.code === 'INVALID_BODY' || mayBeFromOlderNode(error)) return 'upgrade';
       throw error;
     }
   }
@@ -306,17 +307,6 @@ class Update<Value> {
     const keepsTtl = [ttl, ttlSeconds, expiresAt].every((option) => option === undefined);
     if (this.#options.create !== false || this.#isStrong || keepsTtl) return false;
     return !(await this.#client.hasValue({ namespace, consistency, timeoutMs, signal }));
-  }
-
-  async #put(value: Value, extraOptions: PutOptions): Promise<Written> {
-    const options = { ...extraOptions, ...this.#writeOptions, context: extraOptions.context };
-    try {
-      return await this.#client.put(this.#key, value, options);
-    } catch (error) {
-      if (options.overlap === 'refuse' || !mayBeFromOlderNode(error)) throw error;
-      // Falls back to the only `overlap` that older nodes support.
-      return this.#client.put(this.#key, value, { ...options, overlap: 'refuse' });
-    }
   }
 
   /** Whether the write failed only because the key has changed since the read, so that another attempt may succeed. */
@@ -340,19 +330,9 @@ function rejectsContext(error: unknown): boolean {
   return error instanceof MeridianRequestError && error.code === 'INVALID_CONTEXT';
 }
 
-/** Whether a write was rejected because its `expiresAt` is in the past. Nodes before 0.6.0 give no `reason`. */
-function isExpiryInPast({ code, detail, figures: { reason } }: MeridianRequestError): boolean {
-  return (
-    code === 'INVALID_BODY' && (reason === undefined ? detail.includes('"expiresAt" has passed') : reason === 'expired')
-  );
-}
-
-/**
- * Whether the error may come from a node before 0.6.0, which supports only `overlap: 'refuse'`, and only for a put. If
- * another parameter was invalid, the fallback request fails with the same error.
- */
-function mayBeFromOlderNode(error: unknown): boolean {
-  return error instanceof MeridianRequestError && ['INVALID_PARAMETER', 'UPGRADE_NOT_READY'].includes(error.code);
+/** Whether a write was rejected because its `expiresAt` is in the past. */
+function isExpiryInPast({ code, figures }: MeridianRequestError): boolean {
+  return code === 'INVALID_BODY' && figures.reason === 'expired';
 }
 
 /**
@@ -385,10 +365,7 @@ function retainedOptionsOf(
   return { contentType, encoding, expiresAt: latestExpiry };
 }
 
-/**
- * The later of two expiry times, where `null` means never. Nodes before 0.3.0 do not report the expiry
- * of siblings; the winner's then applies.
- */
+/** The later of two expiry times, where `null` means never. */
 function laterOf(one: string | null | undefined, other: string | null | undefined): string | null | undefined {
   if (one === null || other === null) return null;
   if (one === undefined || other === undefined) return one ?? other;

@@ -56,17 +56,17 @@ it('names each key so that it arrives, although a proxy decodes the path and tid
   );
 });
 
-describe('with a node that knows only the older form', () => {
-  const older = (line: string) => {
+describe('with a node that rejects query overrides', () => {
+  const rejecting = (line: string) => {
     if (line.startsWith('POST')) return Response.json({ code: 'METHOD_NOT_ALLOWED' }, { status: 405 });
     const unknown = { code: 'INVALID_PARAMETER', parameter: 'key' };
     return line.includes('key=') ? Response.json(unknown, { status: 400 }) : accepted();
   };
   afterEach(() => void vi.useRealTimers());
 
-  it('sends that form for a while, and then tries the new one again', async () => {
+  it('sends the plain form for a while, and then tries the proxy-safe one again', async () => {
     vi.useFakeTimers({ toFake: ['performance'] });
-    const { client, lines } = recording(older);
+    const { client, lines } = recording(rejecting);
     await client.put('a/b', 1);
     await client.delete('a//b');
     vi.advanceTimersByTime(10_000);

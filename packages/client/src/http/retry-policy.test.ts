@@ -139,7 +139,7 @@ describe('the table of the manual', () => {
 
 describe('a lookup of a result', () => {
   it.each([
-    ['an older node', [rejects(404, 'ROUTE_NOT_FOUND')], 'a a?'],
+    ['a gateway without the route', [rejects(404, 'ROUTE_NOT_FOUND')], 'a a?'],
     ['a node that lacks it', [rejects(504, 'OUTCOME_UNKNOWN')], 'a a?'],
     ['a node that is gone', [gone], 'a a?'],
     ['a page of another server', [() => new Response('Welcome')], 'a a?'],

@@ -107,7 +107,7 @@ const FULL_LINK_SECONDS_MAX = 15 * 60;
 
 /**
  * Reports links that are saturated, or down and relayed through a third node. Both ends report a relayed link, but only
- * the sender reports a saturated link. 0.4.0 nodes report neither.
+ * the sender reports a saturated link.
  */
 function linkConcerns(regions: readonly RegionStatus[]): Concern[] {
   const regionOf = new Map(regions.flatMap(({ name, nodes }) => nodes.map((node) => [node.name, name])));

@@ -92,7 +92,7 @@ describe('a batch of writes that fails as a whole', () => {
 
   it.each([
     ['a gateway forbids it', answer(403), ALONE, true],
-    ['an older node rejects it', invalid('Unknown field `automatic`.'), ALONE, true],
+    ['its namespace is strong', invalid('A batch with "automatic" needs an eventual namespace.'), ALONE, true],
     ['one call is invalid', invalid('Unknown field `other`.'), ALONE, false],
     ['a gateway limits it', answer(429), ALONE, true],
     ['a rate limit rejects it', answer(429, { code: 'RATE_LIMITED' }), { status: 429 }, true],

@@ -190,8 +190,8 @@ function classifyFailedBatch(outcome: BatchOutcome): Ending {
 
 /**
  * Whether the batch was rejected for one invalid call. That fails the whole batch, but is no reason to avoid later
- * batches. The exception is an error about the body field `automatic`, which `buildBatchRequest` sets: it comes from
- * an older node, which rejects every automatic batch.
+ * batches. The exception is an error about the body field `automatic`, which `buildBatchRequest` sets: the namespace has
+ * become strong, or has no replica in the node's region, so the node rejects every such batch.
  */
 function isRejectedForInvalidCall(response: HttpResponse): boolean {
   const { code, detail } = problemOf(response);
@@ -245,8 +245,8 @@ function findContendedKeys(waiting: readonly WaitingCall[]): ReadonlySet<string>
 }
 
 /**
- * Builds the batch request. The field `automatic` tells it from an application's own batch, and makes nodes before
- * 0.10.0 reject it. It is in the body because a gateway could silently drop a header.
+ * Builds the batch request. The field `automatic` tells it from an application's own batch.
+ * It is in the body because a gateway could silently drop a header.
  */
 function buildBatchRequest(
   { namespace, isRead, keyPath, authorization }: BatchableCall,

@@ -6,7 +6,7 @@ import type { HttpResponse } from '../http/messages.ts';
 import { SLOW_MS } from '../http/retry-policy.ts';
 
 const NAMESPACES_MAX = 1_000;
-/** After a gateway or an older node rejects a batch, the namespace's calls are sent individually for this long. */
+/** After a gateway rejects a batch, the namespace's calls are sent individually for this long. */
 const PAUSE_MS = 10_000;
 /**
  * Until a namespace's first response, this many calls are sent individually, and further calls wait for that response.

@@ -44,7 +44,7 @@ it('keeps the proxy-safe format for writes after it was rejected only for a look
   expect(sent.map(({ method }) => method)).toEqual(['POST', 'PUT', 'POST']);
 });
 
-it("keeps the proxy-safe format after a browser's hidden redirect of the older format", async () => {
+it("keeps the proxy-safe form after a browser's hidden redirect of the plain form", async () => {
   const { connection, sent } = connectionWith(answer(403), answer(0), answer(200));
   await expect(connection.attempt(PUT)).rejects.toThrow('redirects');
   await connection.attempt(PUT);

@@ -1,13 +1,13 @@
-// HTTP requests to a single node: timeouts, the in-flight limit, and fallback to the request format of older nodes.
-// The *new format* sends PUT and DELETE as POST, and moves unusual keys into the query, so that proxies neither retry
-// nor alter a request. Nodes before 0.8.0 accept only the *older format*, which has the plain method and path.
+// HTTP requests to a single node: timeouts, the in-flight limit, and fallback to the plain form of a request.
+// The proxy-safe form sends PUT and DELETE as POST, and moves unusual keys into the query, so that proxies neither retry
+// nor alter a request. Some gateways, and nodes with `--query-overrides off`, accept only the plain method and path.
 
 import { RESULT_OF_PATH_PREFIX } from '../../../core/src/base/write-id.ts';
 import { MeridianUnreachableError, notMeridianError, problemOf } from '../api/errors.ts';
 import { classifySendError, isClosingNotice } from '../http/endings.ts';
 import { Liveness } from '../http/liveness.ts';
 import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
-import { olderForm, proxySafeForm, refusesNewForm, type Target } from '../http/proxy-safe-form.ts';
+import { plainForm, proxySafeForm, rejectsOverrides, type Target } from '../http/proxy-safe-form.ts';
 import { type Slot, type SlotRequest, Slots } from '../http/slots.ts';
 import { isFrameworkSignal } from '../runtime/runtimes.ts';
 import { timerDelayMs } from '../runtime/timers.ts';
@@ -22,10 +22,8 @@ export const BODY_BYTES_PER_MS = 125;
 /** Responses of at least this size extend the deadline. For smaller ones it is not worthwhile. */
 const LARGE_RESPONSE_BYTES_MIN = 8_192;
 
-/**
- * After a node rejects the new request format, its endpoint is sent the older format for this long. The node may be upgraded at any time.
- */
-const OLDER_FORMAT_MS = 10_000;
+/** After an endpoint rejects the proxy-safe form, it is sent the plain form for this long. Its settings may change. */
+const PLAIN_FORM_MS = 10_000;
 
 /** A stopping node closes all its idle connections at once, so the next one in the pool may be closing too. */
 const CLOSING_NOTICES_MAX = 8;
@@ -38,8 +36,8 @@ export class HttpConnection implements Sender {
   readonly liveness = new Liveness();
   readonly #timeoutMs: number;
   readonly #transport: Transport;
-  /** Until this time, requests use the older format. */
-  #olderFormatUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until this time, requests use the plain form. */
+  #plainFormUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
    * @throws TypeError if `endpoint` is not an http or https URL. `localhost:8001` is read as `http://localhost:8001`.
@@ -82,7 +80,7 @@ export class HttpConnection implements Sender {
     try {
       request.signal?.throwIfAborted();
       request.onSent?.();
-      return await this.#sendWithFormatFallback(
+      return await this.#sendWithPlainFallback(
         request,
         startedMs + timeoutMs,
         slot === immediateSlot ? timeoutMs : undefined,
@@ -94,35 +92,33 @@ export class HttpConnection implements Sender {
   }
 
   /**
-   * Sends the request, and resends it in the older format if the node or a gateway rejects the new format.
+   * Sends the request, and resends it in the plain form if the node or a gateway rejects the proxy-safe form.
    * `firstTimeoutMs` is the timeout of the first send: the request's full timeout, or `undefined` if the request had to
    * wait for its slot. In that case, and for the resend, the timeout is the time left until `endMs`.
    */
-  async #sendWithFormatFallback(
+  async #sendWithPlainFallback(
     request: HttpRequest,
     endMs: number,
     firstTimeoutMs: number | undefined,
     slot: Slot | undefined,
   ): Promise<HttpResponse> {
     const send = (form: Target, leftMs = endMs - performance.now()) => this.#sendOnce(request, form, leftMs, slot);
-    // `proxySafeForm` builds the new format. It sets `isNew` only if the result differs from the older format.
-    const form = performance.now() < this.#olderFormatUntilMs ? olderForm(request) : proxySafeForm(request);
+    const form = performance.now() < this.#plainFormUntilMs ? plainForm(request) : proxySafeForm(request);
     let response = await send(form, firstTimeoutMs);
     for (let notices = 1; isClosingNotice(response); notices++) {
       if (notices === CLOSING_NOTICES_MAX)
         throw new MeridianUnreachableError(this.endpoint, 'the node is stopping', { isTimeout: false, wasSent: false });
       response = await send(form);
     }
-    if (form.isNew && refusesNewForm(response)) {
-      // Lookups have a separate path prefix, which may be all that a gateway rejects. So they do not switch the format.
-      if (!request.isLookup) this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
-      response = await send(olderForm(request));
-    } else if (form.isNew && isForbiddenByGateway(response)) {
-      response = await send(olderForm(request));
-      // Switches only if the older format succeeded. The gateway may forbid this request in any format, and a needless
+    if (form.hasOverride && rejectsOverrides(response)) {
+      // Lookups have a separate path prefix, which may be all that a gateway rejects. So they do not switch the form.
+      if (!request.isLookup) this.#plainFormUntilMs = performance.now() + PLAIN_FORM_MS;
+      response = await send(plainForm(request));
+    } else if (form.hasOverride && isForbiddenByGateway(response)) {
+      response = await send(plainForm(request));
+      // Switches only if the plain form succeeded. The gateway may forbid this request in either form, and a needless
       // switch would send later writes as PUT or DELETE, which proxies retry.
-      if (response.status >= 200 && response.status < 300)
-        this.#olderFormatUntilMs = performance.now() + OLDER_FORMAT_MS;
+      if (response.status >= 200 && response.status < 300) this.#plainFormUntilMs = performance.now() + PLAIN_FORM_MS;
     }
     if (isRedirect(response))
       throw notMeridianError(this.endpoint, response.status, `it redirects to ${this.#redirectTargetOf(response)}`);

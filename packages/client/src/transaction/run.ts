@@ -168,7 +168,7 @@ export class Run {
 }
 
 /**
- * Programs written for earlier releases may pass options to a read, so these cause only a warning.
+ * A read in a transaction takes no options.
  * `keys.map(tx.get)` passes an index, which has no properties and causes none.
  */
 function warnOfOptions(method: string, given: unknown): void {

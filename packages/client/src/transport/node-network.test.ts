@@ -38,7 +38,7 @@ async function node(scheme = 'http') {
       'keep-alive': 'timeout=600',
       'content-type': isWatch ? 'text/event-stream' : 'application/json',
     });
-    if (isWatch) response.write('event: ready\ndata: {"stalenessMs":0}\n\n');
+    if (isWatch) response.write('event: ready\ndata: {"stalenessMs":0,"elapsedMs":0}\n\n');
     else if (state.delayMs > 0) setTimeout(() => response.end('{"value":1}'), state.delayMs);
     else response.end('{"value":1}');
   };

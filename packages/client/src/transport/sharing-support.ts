@@ -36,7 +36,7 @@ export class SharingSupport {
     else this.#pause(PAUSE_MS_MIN);
   }
 
-  /** An outer request was rejected, or has broken. The cause may be a gateway or an older node. */
+  /** An outer request was rejected, or has broken. The cause may be a gateway. */
   onFailure(): void {
     if (performance.now() >= this.#pausedUntilMs)
       this.#pause(backoffMs(this.#failureCount++, PAUSE_MS_MIN, PAUSE_MS_MAX));

@@ -8,14 +8,17 @@ const CLOCK_DRIFT_FACTOR = 1.001;
 /** If the wall clock gains more than this on the monotonic one between two events, the machine may have slept. */
 const JUMP_MS_MAX = 100;
 
-/** The node's freshness, as reported by `ready` and `progress` events. 0.4.0 nodes send only `stalenessMs`. */
+/** The node's freshness, as reported by `ready` and `progress` events. */
 export interface Freshness {
   /** How far the node may lag behind writes to the watched keys. `null` if unknown. */
   readonly stalenessMs: number | null;
-  /** The time from the connection's first event until this one was sent, by the node's clock. */
-  readonly elapsedMs?: number;
   /** The fraction of the replicas that the node can contact. */
   readonly reach?: number;
+}
+
+interface SentFreshness extends Freshness {
+  /** The time from the connection's first event until this one was sent, by the node's clock. */
+  readonly elapsedMs: number;
 }
 
 /**
@@ -39,8 +42,7 @@ export class Delays {
   /** Returns the event with its corrected `stalenessMs`, and the freshness that the node reported, if any. */
   corrected(event: SentEvent): readonly [SentEvent, Freshness | undefined] {
     if (event.type !== 'ready' && event.type !== 'progress') return [event, undefined];
-    const { elapsedMs, ...reportedFreshness } = JSON.parse(event.data) as Freshness;
-    if (elapsedMs === undefined) return [event, reportedFreshness];
+    const { elapsedMs, ...reportedFreshness } = JSON.parse(event.data) as SentFreshness;
     const nowMs = performance.now();
     // The event was sent no later than now, and no later than the previous event plus the node's time between the two.
     this.#sentAtMs = Math.min(

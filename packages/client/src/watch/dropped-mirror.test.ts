@@ -5,7 +5,9 @@ afterEach(() => vi.useRealTimers());
 
 it('does not make writes wait for a mirror that the runtime has dropped', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
-  const events = new TextEncoder().encode('event: reset\ndata: {}\n\nevent: ready\ndata: {"stalenessMs":0}\n\n');
+  const events = new TextEncoder().encode(
+    'event: reset\ndata: {}\n\nevent: ready\ndata: {"stalenessMs":0,"elapsedMs":0}\n\n',
+  );
   const fetch: typeof globalThis.fetch = async (_url, init) =>
     init?.method === 'GET'
       ? new Response(new ReadableStream({ start: (stream) => stream.enqueue(events) }), {

@@ -3,7 +3,6 @@
 // stores, and `progress` periodically. `ready` and `progress` report how far the node may lag (`stalenessMs`).
 
 import type { DeleteEvent, KeyEvent, WatchEvent } from '../api/watch-types.ts';
-import { withText } from '../arguments/values.ts';
 import type { Freshness } from './delays.ts';
 import type { SentEvent } from './sent-events.ts';
 import { includes, type Versioned } from './versions.ts';
@@ -69,8 +68,7 @@ export class EventOrder<Value = unknown> {
       ...((isKeyEvent ? this.#parse : JSON.parse)(data) as object),
       cursor: this.#cursor,
     } as WatchEvent<Value>;
-    if (event.key !== undefined)
-      return this.#recordIfNew(event, digestOf(data)) ? [event.type === 'put' ? withText(event) : event] : [];
+    if (event.key !== undefined) return this.#recordIfNew(event, digestOf(data)) ? [event] : [];
     // Each connection sends `ready` when it has caught up. For the consumer, a repeated `ready` is only progress.
     if (event.type === 'ready' && this.#isReady) return [{ ...event, type: 'progress' }];
     this.#isReady ||= type === 'ready';

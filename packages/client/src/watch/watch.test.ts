@@ -20,7 +20,7 @@ it('goes on from its last cursor once its node has been silent for too long, and
   const watch = client.watch({ key: 'k', values: false }, { namespace: 'shop', cursor: 'stored' });
   await watch.next();
   const next = watch.next();
-  await send('progress', { stalenessMs: 0 });
+  await send('progress', { stalenessMs: 0, elapsedMs: 0 });
   await vi.advanceTimersByTimeAsync(14_999);
   expect(asked).toEqual(['/namespaces/shop/watch?key=k&cursor=stored&values=false']);
   await vi.advanceTimersByTimeAsync(101);

@@ -37,7 +37,7 @@ export function watchedNode({ clockAheadMs = 0 } = {}) {
       start: (stream) => void streams.add(stream),
       cancel: () => streams.clear(),
     });
-    push('ready', { stalenessMs: 0 });
+    push('ready', { stalenessMs: 0, elapsedMs: 0 });
     const date = new Date(Date.now() + clockAheadMs).toUTCString();
     return new Response(body, { headers: { 'content-type': 'text/event-stream', date } });
   };

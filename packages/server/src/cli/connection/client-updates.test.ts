@@ -131,13 +131,6 @@ describe('an update', () => {
     await setting({ n: 1 });
     expect(await shown()).toMatchObject({ n: 1 });
   });
-
-  it('writes whole beside nodes that cannot check a merge', async () => {
-    const rejection = { status: 400, body: { code: 'INVALID_PARAMETER', detail: 'unknown' } };
-    node.intercept = () => (node.requests.at(-1)?.headers['meridian-overlap'] === 'refuse-all' ? rejection : undefined);
-    await setting({ n: 1 });
-    expect(node.requests.at(-1)).toMatchObject({ method: 'PUT', headers: { 'meridian-overlap': 'refuse' } });
-  });
 });
 
 it.each(['batch', 'transact'] as const)('a merge in `%s` sets null with `removeWith`', async (call) => {

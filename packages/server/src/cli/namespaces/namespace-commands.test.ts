@@ -75,7 +75,8 @@ describe('meridian namespace', () => {
     await createShop();
     const rejected = await meridian('create', 'shop', '--default-ttl', 'null', '--json');
     expect([rejected.code, JSON.parse(rejected.err).code]).toEqual([4, 'NAMESPACE_CONFLICT']);
-    expect(node.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
+    const writes = node.requests.filter(({ method }) => method !== 'GET');
+    expect(writes).toMatchObject([{ method: 'PUT', headers: { 'if-none-match': '*' } }]);
     // Someone who got no response to the first command sends it again.
     const repeated = await meridian('create', 'shop', '--mode', SHOP.mode);
     expect([repeated.code, repeated.err]).toEqual([
