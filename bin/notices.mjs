@@ -23,16 +23,16 @@ const read = (...path) =>
 
 /** Writes the notices of the bundled `modules` (rolldown's ids), of Swagger UI and of Lua into `folder`. */
 export function writeNotices(folder, modules) {
-  // A module without a file is a helper that rolldown has added.
-  const files = modules.map((id) => (id.startsWith('\0') ? entryOf('rolldown') : id));
   writeFileSync(
     join(folder, 'THIRD-PARTY-NOTICES.txt'),
-    noticesOf([...files, ...PREBUILT.map((name) => entryOf(name))]),
+    noticesOf([...modules, ...PREBUILT.map((name) => entryOf(name))]),
   );
 }
 
-/** Returns the notices of the packages that `files` belong to, in a fixed order. Throws if one has no licence. */
-export function noticesOf(files) {
+/** Returns the notices of the packages that `modules` belong to, in a fixed order. Throws if one has no licence. */
+export function noticesOf(modules) {
+  // A module without a file is a helper that rolldown has added.
+  const files = modules.map((id) => (id.startsWith('\0') ? entryOf('rolldown') : id));
   const folders = new Set(files.flatMap(packageFolderOf));
   // A minified file, such as that of `glob`, already contains its package's dependencies, so the bundler never sees them.
   const inlined = new Set(files.filter((file) => /\.min\.[cm]?js$/.test(file)).flatMap(packageFolderOf));

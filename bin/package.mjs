@@ -20,9 +20,12 @@ const whole = pack(root, '--ignore-scripts');
 
 const compiled = join(client, 'dist');
 const { name, version, license, type } = JSON.parse(readFileSync(join(client, 'package.json'), 'utf8'));
-/** Bundlers for browsers and edge runtimes get the build without Node's transport. */
-const portable = (name) =>
-  Object.fromEntries(['browser', 'workerd', 'edge-light'].map((key) => [key, { import: `./portable/${name}.js` }]));
+/** Other runtimes get the build without Node's transport. Jest with jsdom matches `browser` too, but needs CommonJS. */
+function portable(name) {
+  const file = `./portable/${name}.js`;
+  const imported = { import: file };
+  return { bun: file, deno: file, browser: imported, workerd: imported, 'edge-light': imported };
+}
 const subpath = (name) => ({
   types: `./client/src/${name}.d.ts`,
   ...portable(name),

@@ -10,8 +10,6 @@ export async function writeConsolePage(folder) {
     input: join(source, 'main.tsx'),
     platform: 'browser',
     tsconfig: false,
-    // As in the client's build for browsers.
-    resolve: { alias: { './node-network.ts': './no-node-network.ts' } },
     transform: { target: 'es2022', jsx: { runtime: 'automatic', importSource: 'preact' } },
   });
   const { output } = await bundle.generate({ format: 'esm', minify: true });

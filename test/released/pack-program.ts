@@ -9,7 +9,7 @@ import { rolldown } from 'rolldown';
  * What the archive contains. Other packages would make it several times as large, so the program uses those of the checkout
  * that runs it.
  */
-const INCLUDED = /^(?:[./]|@meridian\/)/;
+const INCLUDED = /^(?:[./#]|@meridian\/)/;
 const SERVER = fileURLToPath(new URL('../../packages/server/', import.meta.url));
 const ENTRIES = {
   main: 'src/main.ts',

@@ -17,7 +17,10 @@ export interface Runtime extends AsyncDisposable {
 /** @param name `node`, `chromium`, or an npm package with its version, such as `deno@2.9.6` */
 export async function startRuntime(name: string, directory: string): Promise<Runtime> {
   const input = join(import.meta.dirname, 'scenarios.ts');
-  const { output } = await build({ input, write: false, output: { format: 'iife', name: 'scenarios' } });
+  // The built package, with the export conditions of the runtime.
+  const conditionNames = name === 'chromium' ? ['browser', 'import'] : [name.replace(/@.*/, ''), 'node', 'import'];
+  const resolve = { alias: { '@meridian/client': 'meridian/client' }, conditionNames };
+  const { output } = await build({ input, resolve, write: false, output: { format: 'iife', name: 'scenarios' } });
   const expressionOf = (scenario: string, setup: scenarios.Setup) =>
     `(() => { ${output[0].code}\nreturn scenarios.${scenario}(${JSON.stringify(setup)}); })()`;
   if (name === 'chromium') {

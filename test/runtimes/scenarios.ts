@@ -1,7 +1,6 @@
 // Programs that use the client. They are bundled, and run in each runtime.
 
-import { MeridianUnreachableError } from '../../packages/client/src/api/errors.ts';
-import { MeridianClient } from '../../packages/client/src/client.ts';
+import { MeridianClient, MeridianUnreachableError } from '@meridian/client';
 import type { Fault } from './network.ts';
 
 export interface Setup {

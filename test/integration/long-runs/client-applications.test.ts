@@ -46,12 +46,18 @@ beforeAll(async () => {
 afterAll(() => cluster?.remove());
 
 describe('a Next.js page with a client in module scope', () => {
-  it.each([false, true])('shows each new value of a strong key, with cacheComponents: %s', async (cacheComponents) => {
+  // An external package is loaded by Node, after Next.js has replaced `fetch`.
+  it.each([
+    { cacheComponents: false },
+    { cacheComponents: true },
+    { cacheComponents: false, serverExternalPackages: ['meridian'] },
+    { cacheComponents: true, serverExternalPackages: ['meridian'] },
+  ])('shows each new value of a strong key, with %j', async (settings) => {
     using network = await Network.before([endpoint, endpoint], {});
     const setPrice = (price: number) => cluster.client('home').put('price', price, STRONG);
     await setPrice(10);
-    const env = { ENDPOINTS: network.endpoints.join(), CACHE_COMPONENTS: String(cacheComponents) };
-    const url = await application.startNext('shop', env, { cacheComponents });
+    const env = { ENDPOINTS: network.endpoints.join(), CACHE_COMPONENTS: String(settings.cacheComponents) };
+    const url = await application.startNext('shop', env, settings);
     const priceOn = async (page: string) => Number(/<b>(\d+)/.exec(await (await fetch(`${url}/${page}`)).text())?.[1]);
     for (const price of [11, 12, 13]) {
       await setPrice(price);
@@ -60,12 +66,25 @@ describe('a Next.js page with a client in module scope', () => {
   });
 });
 
-it('msw mocks a client that was already in use, until it is closed', async () => {
-  expect(await application.run(process.execPath, ['mocked.mjs'], { ENDPOINT: endpoint })).toEqual({
-    before: ['real', 'real', 'real'],
-    during: ['mock tea', 'mock jam', 'mock rum'],
-    after: ['real', 'real', 'real'],
-  });
+it.each(['before the import', 'before the client is created', 'after the first calls'])(
+  'msw that starts %s mocks the client until it is closed',
+  async (moment) => {
+    expect(await application.run(process.execPath, ['mocked.mjs', moment], { ENDPOINT: endpoint })).toEqual({
+      during: ['mock tea', 'mock jam', 'mock rum'],
+      after: ['real', 'real', 'real'],
+    });
+  },
+);
+
+it.each([
+  ['node', []],
+  ['bun@1.5.0', []],
+  ['deno@2.9.6', ['run', '--allow-net=127.0.0.1', '--allow-env', '--allow-read', '--allow-sys']],
+])('%s chooses its build, which can trust a private CA', async (runtime, args) => {
+  const program = runtime === 'node' ? process.execPath : npmProgram(runtime);
+  const OPTIONS = JSON.stringify({ endpoint: endpoint.replace('http', 'https'), ca });
+  const printed = await application.run(program, [...args, 'private-ca.mjs'], { OPTIONS, DENO_NO_UPDATE_CHECK: '1' });
+  expect(printed).toEqual({ values: ['thé', 'thé'], isPortable: runtime !== 'node' });
 });
 
 // Before 2024-10-14, workerd continues a promise in the request that resolves it, and not in the one that waits for it.
@@ -134,6 +153,11 @@ describe('Jest', () => {
     const report = await application.jest('leaks.jest.js', { SETUP: JSON.stringify({ options, closes }) }, [
       '--detectLeaks',
     ]);
+    expect(report).toMatchObject({ success: true, numPassedTests: 1 });
+  });
+
+  it('lets a stub of `fetch` get the requests', async () => {
+    const report = await application.jest('stubbed.jest.js', { ENDPOINT: endpoint });
     expect(report).toMatchObject({ success: true, numPassedTests: 1 });
   });
 

@@ -30,7 +30,7 @@ export interface ClientOptions {
   readonly maxInFlight?: number | undefined;
   /**
    * Lets concurrent calls share requests, with the same results. On by default in Node.js, unless `fetch`
-   * or its dispatcher is replaced. `true` batches plain eventual calls through any `fetch`, which must
+   * is passed or replaced. `true` batches plain eventual calls through any `fetch`, which must
    * not add per-caller credentials. `false` sends each call alone.
    */
   readonly autoBatch?: boolean | undefined;
@@ -59,7 +59,10 @@ export interface ClientOptions {
    * The default for the option `whole` of `update`: whether it writes the whole value instead of the changed fields.
    */
   readonly whole?: boolean | undefined;
-  /** A custom `fetch` for all requests. Without it, they go through the global `fetch` if a framework or a mock has replaced that. */
+  /**
+   * The `fetch` for all requests. Pass the global one to use Node's proxy settings or undici's global dispatcher. By
+   * default, a client in Node opens its own connections, unless a framework or a mock has replaced the global `fetch`.
+   */
   readonly fetch?: typeof fetch | undefined;
   /**
    * CA certificates in PEM format. The nodes' certificates must be issued by one of them, instead of by a CA

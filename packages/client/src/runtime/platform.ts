@@ -23,17 +23,3 @@ export function platformFetch(): typeof fetch {
     return globals.fetch(input, { ...init, signal: abortController.signal });
   };
 }
-
-/** The last `fetch` that was examined, and whether it is Node's built-in one (`isNodes`). */
-let checkedFetch: { readonly fetch: unknown; readonly isNodes: boolean } | undefined;
-
-/** Whether neither a framework nor a mock has replaced the global `fetch`. */
-export function isFetchUntouched(): boolean {
-  const { fetch } = globalThis;
-  if (!checkedFetch || checkedFetch.fetch !== fetch)
-    checkedFetch = {
-      fetch,
-      isNodes: Function.prototype.toString.call(fetch ?? Object).includes('internal/deps/undici'),
-    };
-  return checkedFetch.isNodes;
-}

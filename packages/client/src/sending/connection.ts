@@ -11,7 +11,7 @@ import { plainForm, proxySafeForm, rejectsOverrides, type Target } from '../http
 import { type Slot, type SlotRequest, Slots } from '../http/slots.ts';
 import { isFrameworkSignal } from '../runtime/runtimes.ts';
 import { timerDelayMs } from '../runtime/timers.ts';
-import { fetchNetwork } from '../transport/network.ts';
+import { fetchNetwork } from '../transport/fetch-transport.ts';
 import { type Network, NoResponse, type Transport } from '../transport/transport.ts';
 
 /** How long the client waits beyond the server's deadline, to allow for network time. */

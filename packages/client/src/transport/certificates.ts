@@ -1,10 +1,8 @@
 // Validates the client's TLS certificates, and caches a TLS context per set of certificates.
 
-import type { Agent } from 'node:https';
 import type { SecureContext } from 'node:tls';
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import type { ClientCertificate, TlsOptions } from '../api/tls-options.ts';
-import { IDLE_MS_MAX } from './transport.ts';
 
 const PEM_CERTIFICATE_START = '-----BEGIN CERTIFICATE-----';
 
@@ -13,8 +11,6 @@ export interface Certificates {
   /** Unique within the process. Part of the key under which connections are pooled. */
   readonly id: number;
   readonly secureContext: SecureContext;
-  /** For the requests that go through `node:https`. */
-  readonly agent: () => Agent;
 }
 
 const certificatesCache = new BoundedMap<string, Certificates>(256);
@@ -33,18 +29,12 @@ export function getOrCreateCertificates({ ca, clientCertificate }: TlsOptions): 
     throw new TypeError('`ca` must be the text of a certificate in the PEM format, not the path of a file.');
   const clientIdentity = clientCertificate && [clientCertificate.certificate, clientCertificate.key];
   const cacheKey = JSON.stringify([caCertificates?.map(String), clientIdentity?.map(String)]);
-  const certificates =
-    certificatesCache.get(cacheKey) ?? newCertificates(createTlsContext(tls, caCertificates, clientCertificate));
+  const certificates = certificatesCache.get(cacheKey) ?? {
+    id: ++lastId,
+    secureContext: createTlsContext(tls, caCertificates, clientCertificate),
+  };
   certificatesCache.set(cacheKey, certificates);
   return certificates;
-}
-
-function newCertificates(secureContext: SecureContext): Certificates {
-  let agent: Agent | undefined;
-  // `timeout` closes connections that stay idle for that long.
-  const options = { secureContext, keepAlive: true, timeout: IDLE_MS_MAX };
-  const newAgent = (): Agent => new (process.getBuiltinModule('node:https').Agent)(options);
-  return { id: ++lastId, secureContext, agent: () => (agent ??= newAgent()) };
 }
 
 function createTlsContext(

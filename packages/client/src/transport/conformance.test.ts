@@ -4,15 +4,20 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
-import { fetchOverTls } from './fetch-over-tls.ts';
-import { fetchNetwork, networkFor } from './network.ts';
+import { getOrCreateCertificates } from './certificates.ts';
+import { fetchOverPool } from './fetch-over-pool.ts';
+import { FetchTransport, fetchNetwork } from './fetch-transport.ts';
+import { networkFor } from './network.ts';
+import { Pool } from './pool.ts';
+import { defaultNetwork as portableNetwork } from './portable-network.ts';
 import type { Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-transport-'));
@@ -20,12 +25,16 @@ const authority = new Authority(directory);
 const ca = readFileSync(authority.rootCertificate, 'utf8');
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
+const overPool = (endpoint: string) =>
+  new FetchTransport(endpoint, fetchOverPool(new Pool(new URL(endpoint).origin, undefined)));
+
 const TRANSPORTS: readonly (readonly [name: string, scheme: string, isDirect: boolean, create: () => Network])[] = [
-  ['fetch', 'http', false, () => fetchNetwork(fetch)],
+  ['fetch', 'http', false, () => portableNetwork(undefined)],
   ["an application's fetch in Node", 'http', false, () => networkFor({ fetch: (url, init) => fetch(url, init) })],
+  ['fetch over the pool', 'http', false, () => ({ ...fetchNetwork(), transportTo: overPool })],
   ['dispatch', 'http', true, () => networkFor({})],
   ['dispatch with `ca`', 'https', true, () => networkFor({ ca })],
-  ['node:https', 'https', false, () => fetchNetwork(fetchOverTls({ ca }))],
+  ['node:https', 'https', false, () => portableNetwork(getOrCreateCertificates({ ca }))],
 ];
 
 describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) => {
@@ -110,7 +119,32 @@ describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) 
     respond = (response) => response.write('first');
     const reader = (await send({ method: 'GET', isStream: true }).response).stream?.getReader();
     expect(Buffer.from((await reader?.read())?.value ?? []).toString()).toBe('first');
+    const closed = once(seen[0]?.request.socket as Socket, 'close');
     await reader?.cancel();
+    await closed;
+  });
+
+  it('reads a stream only as fast as its reader, and to its end', async () => {
+    const [part, count] = [Buffer.alloc(1024 * 1024), 48];
+    let isWritten = false;
+    respond = (response) => {
+      for (let left = count; left > 0; left--) response.write(part);
+      response.end(() => (isWritten = true));
+    };
+    const { stream = [] } = await send({ method: 'GET', isStream: true }).response;
+    await setTimeout(100);
+    expect(isWritten).toBe(false);
+    let length = 0;
+    for await (const bytes of stream) length += bytes.length;
+    expect(length).toBe(count * part.length);
+  });
+
+  it('fails a stream whose connection breaks', async () => {
+    respond = (response) => response.write('first');
+    const reader = (await send({ method: 'GET', isStream: true }).response).stream?.getReader();
+    await reader?.read();
+    seen[0]?.request.socket.destroy();
+    await expect(reader?.read()).rejects.toThrow();
   });
 
   it('reuses its connections', async () => {

@@ -1,7 +1,6 @@
 import { channel } from 'node:diagnostics_channel';
-import { EventEmitter, once } from 'node:events';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import type { ClientRequest } from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +8,7 @@ import * as tls from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authority } from '../../../../test/support/certificates.ts';
 import { MeridianClient } from '../client.ts';
-import { isConnectError, recordConnectErrorsOfFetch, recordHandshakeErrors } from './connect-errors.ts';
+import { isConnectError, recordConnectErrorsOfFetch } from './connect-errors.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 const authority = new Authority(directory);
@@ -75,7 +74,7 @@ async function failingAfterRequest(fault: Fault, maxVersion: tls.SecureVersion, 
 }
 
 describe.each([
-  ["Node's fetch", {}],
+  ["Node's fetch", { fetch }],
   ['the option `ca`', { ca }],
 ])('with %s', (_name, options) => {
   it.each(Object.keys(FAULTS))('a write is unsent if the server %s during the TLS handshake', async (name) => {
@@ -120,23 +119,6 @@ function inRuntime<Result>(versions: object, call: () => Result): Result {
     vi.unstubAllGlobals();
   }
 }
-
-it.each([
-  ['a new connection in Node', { undici: '7' }, true, true],
-  ['a reused connection', { undici: '7' }, false, false],
-  ['Bun', { undici: '7', bun: '1' }, true, false],
-  ['Deno', { undici: '7', deno: '2' }, true, false],
-  ['another emulation of Node', {}, true, false],
-])(
-  'an early error proves that nothing was sent only on a new connection in Node: %s',
-  (_what, versions, connecting, isProof) => {
-    const [request, error] = [new EventEmitter().on('error', () => {}), new Error('reset')];
-    inRuntime(versions, () => recordHandshakeErrors(request as ClientRequest));
-    request.emit('socket', Object.assign(new EventEmitter(), { connecting }));
-    request.emit('error', error);
-    expect(isConnectError(error)).toBe(isProof);
-  },
-);
 
 it("records the connection errors of Node's `fetch` until the last request has ended", () => {
   expect(inRuntime({ undici: '7', bun: '1' }, recordConnectErrorsOfFetch)).toBeUndefined();

@@ -2,8 +2,6 @@
 // Node.js uses the same error codes for a failed TLS handshake and for a connection that fails after the request was
 // sent, so connect errors are recorded where they occur. Bun and Deno only emulate Node's hooks, and record nothing.
 
-import type { ClientRequest } from 'node:http';
-
 const connectErrors = new WeakSet<Error>();
 const CHANNEL = 'undici:client:connectError';
 let recordingFetchCount = 0;
@@ -27,24 +25,11 @@ export function recordConnectErrorsOfFetch(): (() => void) | undefined {
 }
 
 function onMessage(message: unknown): void {
-  record((message as { readonly error: unknown }).error);
-}
-
-/** Records the error of an HTTPS request if it occurs before the end of the handshake. */
-export function recordHandshakeErrors(request: ClientRequest): void {
-  if (!isNode()) return;
-  request.once('socket', (socket) => {
-    if (!socket.connecting) return;
-    request.prependOnceListener('error', record);
-    socket.once('secureConnect', () => request.off('error', record));
-  });
-}
-
-function record(error: unknown): void {
+  const { error } = message as { readonly error: unknown };
   if (typeof error === 'object' && error !== null) connectErrors.add(error as Error);
 }
 
-export function isNode(): boolean {
+function isNode(): boolean {
   const { undici, bun, deno } = globalThis.process?.versions ?? {};
   return Boolean(undici) && bun === undefined && deno === undefined;
 }

@@ -1,7 +1,6 @@
 // Decompresses the responses that bypass `fetch`, in Node.js.
 
 import type { HttpResponse } from '../http/messages.ts';
-import { shouldRequestZstd } from './fetch-transport.ts';
 
 const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress', deflate: 'inflate' } as const;
 /** A larger body is decompressed off the main thread. */
@@ -11,7 +10,7 @@ let acceptEncoding: string | undefined;
 
 /** The value of `Accept-Encoding`. */
 export function acceptedCodings(): string {
-  acceptEncoding ??= shouldRequestZstd() ? 'zstd, gzip' : 'gzip';
+  acceptEncoding ??= process.versions.zstd ? 'zstd, gzip' : 'gzip';
   return acceptEncoding;
 }
 

@@ -2,7 +2,6 @@ import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
 import { dispatch } from './dispatch.ts';
 
-/** The handler interface of undici 6. */
 interface Handler {
   onConnect(abort: () => void): void;
   onHeaders(status: number, raw: readonly Buffer[]): void;
@@ -14,7 +13,7 @@ function started() {
   const onHead = vi.fn();
   const dispatcher = { dispatch: vi.fn<(options: object, handler: object) => void>() };
   const request = { method: 'GET', target: '/', headers: {}, body: undefined, isStream: false, onHead } as const;
-  const exchange = dispatch(dispatcher, 'http://a', '', request);
+  const exchange = dispatch(dispatcher, '', request);
   return { exchange, onHead, handler: dispatcher.dispatch.mock.lastCall?.[1] as Handler };
 }
 

@@ -49,10 +49,11 @@ const REASONS: Readonly<Record<string, string>> = {
   [BLOCKED_PORT]: '`fetch` blocks this port',
   [BUN_REFUSED]: 'nothing listens there',
   ECONNREFUSED: 'nothing listens there',
-  ENOTFOUND: 'the host name cannot be resolved. Check the endpoint and DNS',
+  ENOTFOUND:
+    'the host name cannot be resolved. Check the endpoint and DNS. A client behind a proxy needs the option `fetch`',
   ECONNRESET: 'the connection broke',
   UND_ERR_SOCKET: 'the connection broke',
-  UND_ERR_CONNECT_TIMEOUT: 'the connection attempt timed out',
+  UND_ERR_CONNECT_TIMEOUT: 'the connection attempt timed out. A client behind a proxy needs the option `fetch`',
   ERR_TLS_CERT_ALTNAME_INVALID:
     "the server's certificate is for another host name. Connect with a name that the certificate lists",
   CERT_HAS_EXPIRED: "the server's certificate has expired. Renew it on the server",

@@ -1,10 +1,10 @@
-// A `fetch` for clients that have their own CA certificates or a client certificate.
+// A `fetch` for clients in Bun and Deno that have their own CA certificates or a client certificate.
 
 import type { IncomingMessage } from 'node:http';
+import type { Agent } from 'node:https';
 import type { Readable, Transform } from 'node:stream';
-import type { TlsOptions } from '../api/tls-options.ts';
-import { getOrCreateCertificates } from './certificates.ts';
-import { recordHandshakeErrors } from './connect-errors.ts';
+import type { Certificates } from './certificates.ts';
+import { IDLE_MS_MAX } from './transport.ts';
 
 type Zlib = typeof import('node:zlib');
 
@@ -12,28 +12,31 @@ type Zlib = typeof import('node:zlib');
 const WITHOUT_BODY = new Set([204, 205, 304]);
 const ACCEPT_ZSTD = { 'accept-encoding': 'zstd' };
 
+const agents = new WeakMap<Certificates, Agent>();
+
 /**
  * Returns a `fetch` that trusts only the CA certificates in `ca`, and presents the client certificate to
- * the server. Node's own `fetch` has no options for that, so this one uses `node:https`. It supports only
+ * the server. The standard `fetch` has no options for that, so this one uses `node:https`. It supports only
  * what the client needs: non-streaming request bodies, and no redirects.
- * @throws TypeError on platforms without `node:https`, and if a certificate or key cannot be used
  */
-export function fetchOverTls(options: TlsOptions): typeof fetch {
-  const { agent } = getOrCreateCertificates(options);
+export function fetchOverTls(certificates: Certificates): typeof fetch {
+  // Not imported, so that browser bundlers do not try to resolve these modules.
+  const https = process.getBuiltinModule('node:https');
+  const { createZstdDecompress } = process.getBuiltinModule('node:zlib') as Partial<Zlib>;
+  const { secureContext } = certificates;
+  // `timeout` closes connections that stay idle for that long.
+  const agent = agents.get(certificates) ?? new https.Agent({ secureContext, keepAlive: true, timeout: IDLE_MS_MAX });
+  agents.set(certificates, agent);
   return (input, init = {}) => {
     const url = input instanceof Request ? input.url : input.toString();
     if (!url.startsWith('https:')) return fetch(input, init);
-    // Not imported, so that browser bundlers do not try to resolve these modules.
-    const https = process.getBuiltinModule('node:https');
-    const { createZstdDecompress } = process.getBuiltinModule('node:zlib') as Partial<Zlib>;
     return new Promise((resolve, reject) => {
       const request = https.request(url, {
-        agent: agent(),
+        agent,
         method: init.method ?? 'GET',
         headers: { ...(init.headers as Record<string, string>), ...(createZstdDecompress && ACCEPT_ZSTD) },
         ...(init.signal ? { signal: init.signal } : {}),
       });
-      recordHandshakeErrors(request);
       request.on('error', reject);
       request.on('response', (incoming) => {
         try {
@@ -65,7 +68,7 @@ function toFetchResponse(incoming: IncomingMessage, createDecompressor: (() => T
   });
 }
 
-/** Fails like the body of Node's own `fetch` if the connection breaks. */
+/** Fails like the body of a `fetch` if the connection breaks. */
 function toBodyStream(incoming: IncomingMessage, content: Readable): ReadableStream<Uint8Array> {
   return new ReadableStream({
     start: (controller) => {

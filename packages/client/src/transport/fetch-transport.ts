@@ -1,12 +1,21 @@
 // Sends the client's HTTP requests to one node through `fetch`.
 
 import type { HttpResponse } from '../http/messages.ts';
-import { isFetchUntouched } from '../runtime/platform.ts';
+import { platformFetch } from '../runtime/platform.ts';
 import { uncachedRequests } from '../runtime/runtimes.ts';
 import { recordConnectErrorsOfFetch } from './connect-errors.ts';
 import { failureOf } from './fetch-failures.ts';
 import { resendGuardFor } from './resends.ts';
-import { type Exchange, NoResponse, type OutgoingRequest, type Transport } from './transport.ts';
+import { type Exchange, type Network, NoResponse, type OutgoingRequest, type Transport } from './transport.ts';
+
+/** A network that sends every request through `fetchFunction`, or else through the global `fetch`. */
+export function fetchNetwork(fetchFunction?: typeof fetch): Network {
+  return {
+    transportTo: (endpoint) => new FetchTransport(endpoint, fetchFunction),
+    bypassesFetch: false,
+    close: () => Promise.resolve(),
+  };
+}
 
 /** The transport based on `fetch`, which works in every runtime. */
 export class FetchTransport implements Transport {
@@ -16,12 +25,12 @@ export class FetchTransport implements Transport {
   /** Returns the options and headers that keep this runtime or framework from caching a request. */
   readonly #cacheBypassSettings = uncachedRequests();
 
-  /** @param isGlobal whether `fetchFunction` is or calls the global `fetch`, as opposed to a function supplied by the application */
-  constructor(endpoint: string, fetchFunction: typeof fetch, isGlobal: boolean) {
+  /** Without `fetchFunction`, each request looks up the global `fetch`, which frameworks and mocks replace at any time. */
+  constructor(endpoint: string, fetchFunction?: typeof fetch) {
     this.#endpoint = endpoint;
     // Browsers reject a call of `fetch` as a method of another object.
-    this.#fetch = (input, init) => fetchFunction(input, init);
-    this.#isGlobal = isGlobal;
+    this.#fetch = (input, init) => (fetchFunction ?? platformFetch())(input, init);
+    this.#isGlobal = fetchFunction === undefined || fetchFunction === globalThis.fetch;
   }
 
   send(request: OutgoingRequest): Exchange {
@@ -42,12 +51,7 @@ export class FetchTransport implements Transport {
       const response = await this.#fetch(this.#endpoint + target, {
         ...cacheBypass.options,
         method,
-        headers: {
-          // A replaced `fetch` may be a polyfill that cannot decode zstd.
-          ...(this.#isGlobal && shouldRequestZstd() && isFetchUntouched() && ACCEPT_ZSTD),
-          ...cacheBypass.headers,
-          ...request.headers,
-        },
+        headers: { ...cacheBypass.headers, ...request.headers },
         signal,
         redirect: 'manual',
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
@@ -68,16 +72,4 @@ export class FetchTransport implements Transport {
       stopRecording?.();
     }
   }
-}
-
-const ACCEPT_ZSTD = { 'accept-encoding': 'zstd, gzip' };
-
-/**
- * Whether to request zstd explicitly. Node's `fetch` decodes zstd since undici 7.11, but does not
- * always request it. Browsers request whatever they can decode.
- */
-export function shouldRequestZstd(): boolean {
-  const { undici = '', zstd } = globalThis.process?.versions ?? {};
-  const [major = 0, minor = 0] = undici.split('.').map(Number);
-  return zstd !== undefined && (major > 7 || (major === 7 && minor >= 11));
 }

@@ -10,8 +10,8 @@ import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from 'v
 import { Authority } from '../../../../test/support/certificates.ts';
 import { freeBasePort } from '../../../../test/support/free-ports.ts';
 import { MeridianClient } from '../client.ts';
+import { networkFor } from './network.ts';
 import { IDLE_MS_MAX } from './transport.ts';
-import type { Dispatcher } from './undici.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'meridian-network-'));
 const authority = new Authority(directory);
@@ -59,14 +59,6 @@ async function node(scheme = 'http') {
   return { endpoint, seen, open, state, sockets: () => new Set(seen.map(({ socket }) => socket)) };
 }
 
-const NEWER = Symbol.for('undici.globalDispatcher.2');
-function withGlobalDispatcher(
-  create: (usual: Dispatcher & { compose(wrap: unknown): Dispatcher }) => Dispatcher,
-): void {
-  const usual = Reflect.get(globalThis, NEWER);
-  Reflect.set(globalThis, NEWER, create(usual));
-  onTestFinished(() => void Reflect.set(globalThis, NEWER, usual));
-}
 const usedFetch = ({ headers }: IncomingMessage): boolean => 'meridian-nonce' in headers;
 
 describe('a client in Node', () => {
@@ -90,23 +82,6 @@ describe('a client in Node', () => {
     expect([seen.map(usedFetch), replaced.mock.calls.length]).toEqual([[false, true, false], 1]);
   });
 
-  it.each<[string, Parameters<typeof withGlobalDispatcher>[0]]>([
-    ['a proxy or mock', (usual) => ({ dispatch: (options, handler) => usual.dispatch(options, handler) })],
-    ['an agent with options', (usual) => Reflect.construct(usual.constructor, [{ connect: { timeout: 900 } }])],
-    ['an agent with an interceptor', (usual) => usual.compose((next: Dispatcher['dispatch']) => next)],
-  ])('leaves its requests to a global dispatcher that is %s', async (_what, create) => {
-    const { endpoint, seen } = await node();
-    const client = new MeridianClient({ endpoint });
-    await client.get('before');
-    withGlobalDispatcher(create);
-    await client.get('during');
-    const given = vi.fn(fetch);
-    vi.stubGlobal('fetch', given);
-    await client.get('during');
-    expect(seen.map(usedFetch)).toEqual([false, true, true]);
-    expect(given.mock.lastCall?.[1]).not.toHaveProperty('dispatcher');
-  });
-
   it.each([
     ['', false],
     ['nodejs', true],
@@ -119,18 +94,13 @@ describe('a client in Node', () => {
     expect([init.dispatcher !== undefined, 'dispatcher' in { ...init }]).toEqual([true, isCopied]);
   });
 
-  it('lets an application set a dispatcher of its own', async () => {
-    const { endpoint } = await node();
-    const [usual, usualFetch] = [Reflect.get(globalThis, NEWER), fetch];
-    const mine = { dispatch: vi.fn((options, handler) => usual.dispatch(options, handler)) };
-    const ifUnset: typeof fetch = (url, init) =>
-      usualFetch(url, { ...init, dispatcher: init?.dispatcher ?? (mine as never) });
-    await new MeridianClient({ endpoint, fetch: ifUnset }).get('a');
+  it('lets a replaced `fetch` set a dispatcher of its own', async () => {
+    const inner = vi.fn<typeof fetch>(async () => Response.json({}, { headers: { 'meridian-region': 'us' } }));
     vi.stubGlobal('fetch', (url: string, init: object) =>
-      usualFetch(url, { ...Object.assign(init, { dispatcher: mine as never }) }),
+      inner(url, { ...Object.assign(init, { dispatcher: 'mine' as never }) }),
     );
-    await new MeridianClient({ endpoint }).get('a');
-    expect(mine.dispatch).toHaveBeenCalledTimes(2);
+    await new MeridianClient({ endpoint: (await node()).endpoint }).get('a');
+    expect(inner.mock.lastCall?.[1]?.dispatcher).toBe('mine');
   });
 
   it('speaks HTTP/1.1 with a server that offers HTTP/2', async () => {
@@ -174,12 +144,45 @@ describe('connections', () => {
     expect(order).toEqual(['turn', 'request']);
   });
 
-  it('are not reused under fake timers, which would stop them', async () => {
-    const client = new MeridianClient({ endpoint: (await node()).endpoint });
-    await client.get('before');
-    vi.useFakeTimers();
-    for (const key of ['a', 'b', 'c']) expect(await Promise.all([client.get(key), client.put(key, 1)])).toHaveLength(2);
-    await client.close();
+  it.each([false, true])(
+    'are not reused under fake timers, which would stop them (replaced `fetch`: %s)',
+    async (isReplaced) => {
+      if (isReplaced) vi.stubGlobal('fetch', vi.fn(fetch));
+      const client = new MeridianClient({ endpoint: (await node()).endpoint });
+      await client.get('before');
+      vi.useFakeTimers();
+      for (const key of ['a', 'b', 'c'])
+        expect(await Promise.all([client.get(key), client.put(key, 1)])).toHaveLength(2);
+      await client.close();
+    },
+  );
+
+  it.each([
+    ['are kept after an aborted request that was quick', 999, true],
+    ['are replaced after an aborted request that was slow', 1_000, false],
+  ])('%s', async (_what, afterMs, isKept) => {
+    const { endpoint, seen, open } = await node();
+    const transport = networkFor({}).transportTo(endpoint);
+    const send = (wantsNewConnection = false) =>
+      transport.send({
+        method: 'GET',
+        target: '/',
+        headers: {},
+        body: undefined,
+        isStream: false,
+        onHead() {},
+        wantsNewConnection,
+      });
+    await send().response;
+    const [first] = open;
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const exchange = send(true);
+    vi.advanceTimersByTime(afterMs);
+    exchange.abort();
+    await expect(exchange.response).rejects.toMatchObject({ failure: { wasSent: false } });
+    await new Promise(setImmediate);
+    await send().response;
+    expect(seen.map(({ socket }) => socket === first)).toEqual([true, isKept]);
   });
 
   it('are all replaced once one has gone silent', async () => {

@@ -1,50 +1,55 @@
-// How the client sends HTTP requests in Node.js: through shared connection pools of undici, the library behind Node's
-// `fetch`. The build for browsers and edge runtimes replaces this file with `no-node-network.ts`.
+// The default network in Node.js: connection pools that all clients of the process share.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import type { HttpResponse } from '../http/messages.ts';
 import { SLOW_MS } from '../http/retry-policy.ts';
-import { isFetchUntouched } from '../runtime/platform.ts';
-import { isInNextJs } from '../runtime/runtimes.ts';
 import type { Certificates } from './certificates.ts';
 import { dispatch } from './dispatch.ts';
-import { FetchTransport } from './fetch-transport.ts';
+import { fetchOverPool } from './fetch-over-pool.ts';
+import { FetchTransport, fetchNetwork } from './fetch-transport.ts';
 import { Pool } from './pool.ts';
 import { SharingTransport } from './sharing-transport.ts';
 import type { Exchange, Network, NoResponse, OutgoingRequest, Transport } from './transport.ts';
-import { type Dispatcher, dispatcherForOtherVersion, hasUndici, isDispatcherUntouched } from './undici.ts';
-
-/** The `fetch` that a client would use in any other runtime. */
-export interface FetchChoice {
-  readonly fetch: typeof fetch;
-  /** Whether `fetch` is or calls the global function. */
-  readonly isGlobal: boolean;
-  /** Whether the application passed `fetch` as an option, even if it is the global one. It then gets all requests. */
-  readonly isFromApplication: boolean;
-  /** From the options `ca` and `clientCertificate`. If set, `fetch` is the client's own, which uses them for https. */
-  readonly certificates?: Certificates | undefined;
-}
 
 /** The shared pools, by certificates and origin. An evicted pool remains in use by its existing clients. */
 const pools = new BoundedMap<string, Pool>(1_000);
 
-/** Returns `undefined` outside Node.js. */
-export function nodeNetwork(choice: FetchChoice, sharesRequests = false): Network | undefined {
-  return hasUndici() ? new NodeNetwork(choice, sharesRequests) : undefined;
+export function defaultNetwork(certificates: Certificates | undefined, sharesRequests: boolean): Network {
+  // The build gets Node's modules through this function, which Node has since 20.16.
+  if (typeof globalThis.process?.getBuiltinModule !== 'function') return fetchNetwork();
+  return new NodeNetwork(certificates, sharesRequests);
+}
+
+let checkedFetch: { readonly fetch: unknown; readonly isReplaced: boolean } | undefined;
+
+/**
+ * A replaced global `fetch` must get the requests. Otherwise a test with a mock would write to a real cluster, and
+ * Next.js would freeze a page at its build. No export condition can declare that. Nor can the function be compared with
+ * an earlier one, because both often replace it before this module loads, and Node exposes no other reference to its own.
+ * Only the source text tells it from a stub of the same name. If Node changes that text, calls merely get slower.
+ */
+function isFetchReplaced(): boolean {
+  const { fetch } = globalThis;
+  if (!checkedFetch || checkedFetch.fetch !== fetch)
+    checkedFetch = {
+      fetch,
+      isReplaced: !Function.prototype.toString.call(fetch ?? Object).includes('internal/deps/undici'),
+    };
+  return checkedFetch.isReplaced;
 }
 
 class NodeNetwork implements Network {
-  readonly #choice: FetchChoice;
+  readonly #certificates: Certificates | undefined;
   readonly #sharesRequests: boolean;
   readonly #transports: NodeTransport[] = [];
 
-  constructor(choice: FetchChoice, sharesRequests: boolean) {
-    this.#choice = choice;
+  constructor(certificates: Certificates | undefined, sharesRequests: boolean) {
+    this.#certificates = certificates;
     this.#sharesRequests = sharesRequests;
   }
 
   transportTo(endpoint: string): Transport {
-    const transport = new NodeTransport(endpoint, this.#choice);
+    const transport = new NodeTransport(endpoint, this.#certificates);
     this.#transports.push(transport);
     // A tracer expects a request per call, in that call's async context.
     const tracing = process.getBuiltinModule('node:diagnostics_channel').channel('undici:request:create');
@@ -61,53 +66,40 @@ class NodeNetwork implements Network {
   }
 }
 
-/** Chooses between undici's `dispatch` and `fetch` per request, because frameworks and mocks can replace `fetch` at any time. */
 class NodeTransport implements Transport {
-  readonly #origin: string;
+  readonly #endpoint: string;
   readonly #pathPrefix: string;
   readonly #pool: Pool;
-  readonly #fetchTransport: Transport;
-  readonly #mayBypassFetch: boolean;
+  /** Created at its first use, because that loads Node's `fetch`. */
+  #fetchTransport: Transport | undefined;
+  readonly #hasCredentials: boolean;
   readonly #hasCertificates: boolean;
 
-  constructor(endpoint: string, { fetch: send, isGlobal, isFromApplication, certificates }: FetchChoice) {
+  constructor(endpoint: string, certificates: Certificates | undefined) {
     const { origin, protocol } = new URL(endpoint);
     const tlsCertificates = protocol === 'https:' ? certificates : undefined;
     const name = `${tlsCertificates?.id ?? ''} ${origin}`;
-    this.#pool = pools.get(name) ?? new Pool(tlsCertificates?.secureContext);
+    this.#pool = pools.get(name) ?? new Pool(origin, tlsCertificates?.secureContext);
     pools.set(name, this.#pool);
     this.#pool.clientCount += 1;
-    this.#origin = origin;
+    this.#endpoint = endpoint;
     this.#pathPrefix = endpoint.slice(origin.length);
     this.#hasCertificates = tlsCertificates !== undefined;
     // A URL such as `http://user:password@host` does not begin with its origin. It goes to `fetch`, which rejects it.
-    this.#mayBypassFetch = !isFromApplication && endpoint.startsWith(origin);
-    // The pool is passed only to the global `fetch`. With certificates, `send` calls that for an http endpoint.
-    this.#fetchTransport = new FetchTransport(
-      endpoint,
-      isGlobal || (certificates && !tlsCertificates) ? this.#withPool(send) : send,
-      isGlobal,
-    );
+    this.#hasCredentials = !endpoint.startsWith(origin);
   }
 
-  /**
-   * Whether requests currently bypass `fetch`, and use undici's faster `dispatch`. They do not if a framework, mock or
-   * proxy has replaced the global `fetch` or its dispatcher, unless they need certificates, and so use neither.
-   */
+  /** Whether requests currently bypass `fetch`. It can be replaced at any time, and cannot take certificates. */
   get isDirect(): boolean {
-    if (!this.#mayBypassFetch) return false;
-    return (this.#hasCertificates || (isFetchUntouched() && isDispatcherUntouched())) && this.#pool.open();
+    return !this.#hasCredentials && (this.#hasCertificates || !isFetchReplaced());
   }
 
   send(request: OutgoingRequest): Exchange {
     const pool = this.#pool;
-    const exchange =
-      !request.isStream && this.isDirect
-        ? dispatch(request.wantsNewConnection ? pool.singleUse : pool, this.#origin, this.#pathPrefix, request)
-        : this.#fetchTransport.send(request);
-    // `activityCounter` is a counter that rises with each response in the pool. If this request's connection breaks or
-    // hangs and the counter has not moved, `onConnectionFailed` assumes that the pool's other connections are dead too,
-    // and replaces them.
+    if (!this.#hasCertificates) pool.useWith(globalThis.fetch);
+    const exchange = this.isDirect
+      ? dispatch(request.wantsNewConnection ? pool.singleUse : pool, this.#pathPrefix, request)
+      : this.#throughFetch().send(request);
     const [{ activityCounter }, sentAtMs] = [pool, performance.now()];
     let isAborted = false;
     const onResponse = (response: HttpResponse): HttpResponse => {
@@ -128,27 +120,9 @@ class NodeTransport implements Transport {
     return { response: exchange.response.then(onResponse, onFailure), abort };
   }
 
-  /**
-   * Passes the pool to the global `fetch` as the option `dispatcher`, so that the pool's HTTP version and idle timeout
-   * apply. An application may have wrapped `fetch` to pass `{ dispatcher: proxy, ...init }`. The option is therefore
-   * not enumerable, so that it does not override that proxy. Next.js is the exception: its wrapper copies the options
-   * but sets no dispatcher, so there the option is enumerable.
-   */
-  #withPool(send: typeof fetch): typeof fetch {
-    const pool = this.#pool;
-    const poolDispatcher: Dispatcher = {
-      dispatch: (options, handler) => {
-        pool.openForFetch();
-        return (dispatcherForOtherVersion(handler) ?? pool).dispatch(options, handler);
-      },
-    };
-    return (input, init = {}) => {
-      if (!isDispatcherUntouched()) return send(input, init);
-      const set = (value: unknown) =>
-        Object.defineProperty(init, 'dispatcher', { value, enumerable: true, writable: true });
-      const option = { get: () => poolDispatcher, set, configurable: true, enumerable: isInNextJs() };
-      return send(input, Object.defineProperty(init, 'dispatcher', option));
-    };
+  #throughFetch(): Transport {
+    this.#fetchTransport ??= new FetchTransport(this.#endpoint, fetchOverPool(this.#pool));
+    return this.#fetchTransport;
   }
 
   async close(): Promise<void> {

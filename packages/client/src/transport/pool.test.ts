@@ -1,57 +1,62 @@
-import { afterEach, expect, it, vi } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { dispatch } from './dispatch.ts';
 import { Pool } from './pool.ts';
-import { fakeAgents, setGlobalDispatchers } from './undici.testing.ts';
 
 afterEach(() => void vi.useRealTimers());
 
-function opened() {
-  const [agents, pool] = [fakeAgents(), new Pool(undefined)];
-  vi.useFakeTimers({ toFake: ['Date'] });
-  pool.open();
-  return { agents, pool };
+/** A pool with one idle connection. `send` resolves with the client's port, which identifies the connection. */
+async function usedPool() {
+  const server = createServer(({ socket }, response) => response.end(String(socket.remotePort)));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const pool = new Pool(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, undefined);
+  const send = async (): Promise<string> => {
+    const request = { method: 'GET', target: '/', headers: {}, body: undefined, isStream: false, onHead() {} } as const;
+    const { bytes } = await dispatch(pool, '', request).response;
+    // undici reuses a connection only in a later turn of the event loop.
+    await new Promise(setImmediate);
+    return String(bytes);
+  };
+  return { pool, send, firstPort: await send() };
 }
 
 it.each([
-  ['replaces its connections if none has responded since', false, [true, false]],
-  ['keeps its connections if another has responded since', true, [false]],
-])('a pool that loses a request %s', (_what, hasResponded, closed) => {
-  const { agents, pool } = opened();
+  ['replaces its connections if none has responded since', false],
+  ['keeps its connections if another has responded since', true],
+])('a pool that loses a request %s', async (_what, hasResponded) => {
+  const { pool, send, firstPort } = await usedPool();
   const { activityCounter } = pool;
   if (hasResponded) pool.onResponse();
   pool.onConnectionFailed(activityCounter);
+  expect((await send()) === firstPort).toBe(hasResponded);
+});
+
+it('requests that are lost together replace the connections only once', async () => {
+  const { pool, send } = await usedPool();
+  const { activityCounter } = pool;
   pool.onConnectionFailed(activityCounter);
-  expect(agents.map(({ isClosed }) => isClosed)).toEqual(closed);
-});
-
-it('a closed pool stays closed when it loses a request', async () => {
-  const { agents, pool } = opened();
-  await pool.close();
-  pool.onConnectionFailed(pool.activityCounter);
-  expect(agents).toHaveLength(1);
-});
-
-it('a pool keeps its connections if it cannot make new ones', () => {
-  const { agents, pool } = opened();
-  Reflect.set(globalThis, Symbol.for('undici.globalDispatcher.2'), {});
-  pool.onConnectionFailed(pool.activityCounter);
-  expect([pool.open(), agents[0]?.isClosed]).toEqual([true, false]);
-});
-
-it('a pool cannot be opened without the agents of undici', () => {
-  setGlobalDispatchers(undefined, {});
-  expect(new Pool(undefined).open()).toBe(false);
+  const secondPort = await send();
+  pool.onConnectionFailed(activityCounter);
+  expect(await send()).toBe(secondPort);
 });
 
 it('requests are held only after a pause, and keep their order over a second one', async () => {
-  const { agents, pool } = opened();
+  const { pool } = await usedPool();
+  const order: number[] = [];
+  // undici rejects a request without a path at once.
+  const send = (at: number) => pool.dispatch({ method: 'GET', path: '' }, { onError: () => void order.push(at) });
+  vi.useFakeTimers({ toFake: ['Date'] });
   for (const [at, pauseMs] of [0, 2_000, 2_000].entries()) {
     vi.setSystemTime(Date.now() + pauseMs);
-    pool.dispatch({ at }, {});
+    send(at);
   }
-  expect(agents[0]?.requests).toEqual([{ at: 0 }]);
+  expect(order).toEqual([0]);
   await new Promise(setImmediate);
-  pool.dispatch({ at: 3 }, {});
+  send(3);
   await new Promise(setImmediate);
   await new Promise(setImmediate);
-  expect(agents[0]?.requests).toEqual([0, 1, 2, 3].map((at) => ({ at })));
+  expect(order).toEqual([0, 1, 2, 3]);
 });

@@ -1,9 +1,11 @@
-// The client's HTTP connection pool in Node.js. It wraps an `Agent` of undici, the library behind Node's `fetch`, and
-// replaces that agent when its connections are probably dead.
+// The client's HTTP connection pool in Node.js. It wraps undici's `Pool`, and replaces that when its connections are
+// probably dead.
 
+import type { SecureContext } from 'node:tls';
+import type { Dispatcher, Pool as UndiciPool } from 'undici';
 import { atEndOfEventLoopTurn } from '../runtime/event-loop.ts';
 import { IDLE_MS_MAX } from './transport.ts';
-import { type Agent, type Dispatcher, dispatchTo, globalDispatcherClass, hasFakeTimers, newAgent } from './undici.ts';
+import { newUndiciPool } from './undici.cjs';
 
 /**
  * HTTP/1.1 only: a proxy may close an HTTP/2 connection with requests in flight, and undici does not report
@@ -13,63 +15,82 @@ const SETTINGS = { allowH2: false, keepAliveMaxTimeout: IDLE_MS_MAX, headersTime
 /** After this time without a request, the process may have been frozen, as serverless functions are. */
 const MAY_BE_FROZEN_AFTER_MS = 1_000;
 
+export interface Connections {
+  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandlers): void;
+}
+
+let isInSandbox: boolean | undefined;
+
+/**
+ * Whether undici must neither keep a connection nor set a timer, because a test controls the globals.
+ * - Before it reuses a connection, undici waits for `setImmediate`, which hangs under fake timers. Those of Vitest and
+ *   Sinon have a `clock`.
+ * - Jest runs each test file in a sandbox. A connection or timer that outlives the file would leak the whole sandbox.
+ */
+function isUnderTest(): boolean {
+  isInSandbox ??= process.getBuiltinModule('node:vm').runInThisContext('globalThis') !== globalThis;
+  return isInSandbox || 'clock' in setImmediate;
+}
+
 /**
  * The connection pool for one origin and one set of certificates, shared by all clients in the
  * process. Idle connections do not keep the process alive.
  */
-export class Pool implements Dispatcher {
+export class Pool implements Connections {
   /** The number of clients that have used the pool and are not closed. */
   clientCount = 0;
-  readonly #secureContext: object | undefined;
-  #agent: Agent | undefined;
+  readonly #origin: string;
+  readonly #settings: UndiciPool.Options;
+  /** Created by the first request after each `close`. */
+  #connections: UndiciPool | undefined;
+  #fetch: unknown;
   #activityCounter = 0;
   /** When the pool was last used, by the wall clock, which also advances while the process is suspended. */
   #usedAtMs = 0;
   /** The requests that `#holdForEventLoopTurn` is holding. `undefined` while requests are sent immediately. */
   #delayedSends: (() => void)[] | undefined;
 
-  constructor(secureContext: object | undefined) {
-    this.#secureContext = secureContext;
+  constructor(origin: string, secureContext: SecureContext | undefined) {
+    this.#origin = origin;
+    this.#settings = { ...SETTINGS, ...(secureContext && { connect: { secureContext } }) };
   }
 
-  /** Opens the pool. Returns `false` if undici's `Agent` is not available. */
-  open(): boolean {
-    if (this.#agent) return true;
-    this.#agent = newAgent(SETTINGS, this.#secureContext);
-    this.#usedAtMs = Date.now();
-    return this.#agent !== undefined;
-  }
-
-  /** Like `open`, for the requests of a `fetch`. That may belong to a version of undici that was imported meanwhile. */
-  openForFetch(): void {
-    if (this.open() && this.#agent?.constructor !== globalDispatcherClass()) this.#replaceConnections();
+  /** Replaces the connections if the global `fetch` has changed, because msw intercepts only those that are opened under it. */
+  useWith(globalFetch: unknown): void {
+    if (globalFetch !== this.#fetch) void this.close();
+    this.#fetch = globalFetch;
   }
 
   /** Sends each request on a new connection, which `reset` makes undici close after the response. */
-  readonly singleUse = {
-    dispatch: (options: object, handler: object): boolean => {
-      const agent = newAgent(SETTINGS, this.#secureContext) ?? (this.#agent as Agent);
-      dispatchTo(agent, { ...options, reset: true }, handler);
-      return true;
+  readonly singleUse: Connections = {
+    dispatch: (options, handler) => {
+      const connection = newUndiciPool(this.#origin, {
+        ...this.#settings,
+        ...(isUnderTest() && { connectTimeout: 0 }),
+      });
+      connection.dispatch({ ...options, reset: true }, handler);
+      connection.close().catch(() => undefined);
     },
   };
 
-  /** Call only after `open`. */
-  dispatch(options: object, handler: object): boolean {
-    // undici waits for a timer before it reuses a connection, so under fake timers each request gets a new connection.
-    if (hasFakeTimers()) return this.singleUse.dispatch(options, handler);
+  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandlers): void {
+    if (isUnderTest()) {
+      this.singleUse.dispatch(options, handler);
+      return;
+    }
     const nowMs = Date.now();
-    const idleMs = nowMs - this.#usedAtMs;
+    const idleMs = this.#connections ? nowMs - this.#usedAtMs : 0;
     this.#usedAtMs = nowMs;
     // `IDLE_MS_MAX` is the connections' idle timeout, which a frozen process cannot have enforced.
-    if (idleMs > IDLE_MS_MAX) this.#replaceConnections();
+    if (idleMs > IDLE_MS_MAX) void this.close();
     else if (idleMs > MAY_BE_FROZEN_AFTER_MS) this.#holdForEventLoopTurn();
-    const agent = this.#agent as Agent;
-    const send = (): void => dispatchTo(this.#agent ?? agent, options, handler);
+    const send = (): void => {
+      this.#connections ??= newUndiciPool(this.#origin, this.#settings);
+      this.#connections.dispatch(options, handler);
+    };
     if (this.#delayedSends)
       this.#delayedSends.push(process.getBuiltinModule('node:async_hooks').AsyncResource.bind(send));
     else send();
-    return true;
   }
 
   /**
@@ -88,7 +109,7 @@ export class Pool implements Dispatcher {
     atEndOfEventLoopTurn(() => atEndOfEventLoopTurn(release));
   }
 
-  /** A counter that changes with each response, and whenever the connections are replaced. */
+  /** A counter that changes with each response, and whenever the connections are closed. */
   get activityCounter(): number {
     return this.#activityCounter;
   }
@@ -103,22 +124,14 @@ export class Pool implements Dispatcher {
    * @param counterAtSend the value of `activityCounter` when the failed request was sent
    */
   onConnectionFailed(counterAtSend: number): void {
-    if (counterAtSend === this.#activityCounter) this.#replaceConnections();
+    if (counterAtSend === this.#activityCounter) void this.close();
   }
 
-  #replaceConnections(): void {
-    const oldAgent = this.#agent;
-    const replacementAgent = oldAgent && newAgent(SETTINGS, this.#secureContext);
-    if (!oldAgent || !replacementAgent) return;
-    this.#agent = replacementAgent;
-    this.#activityCounter += 1;
-    oldAgent.close().catch(() => undefined);
-  }
-
-  /** Closes the connections. The pool can be reopened with `open`. */
+  /** Closes the connections once their requests have ended. Later requests get new ones. */
   async close(): Promise<void> {
-    const oldAgent = this.#agent;
-    this.#agent = undefined;
-    await oldAgent?.close().catch(() => undefined);
+    const connections = this.#connections;
+    this.#connections = undefined;
+    this.#activityCounter += 1;
+    await connections?.close().catch(() => undefined);
   }
 }

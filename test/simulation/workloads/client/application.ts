@@ -59,7 +59,7 @@ export class Application {
     const endpoints = { one: [endpointOf(home)], several: inUse.map(endpointOf), balancer: [BALANCER] }[kind];
     const fetch = this.#network.fetchFrom(home, interfere);
     const network: Network = {
-      transportTo: (endpoint) => new SharingTransport(new FetchTransport(endpoint, fetch, false), () => true),
+      transportTo: (endpoint) => new SharingTransport(new FetchTransport(endpoint, fetch), () => true),
       bypassesFetch: true,
       close: () => Promise.resolve(),
     };

@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/api/errors';
-import type { ReadOptions } from '@meridian/client/api/options';
+import type { ClientOptions, ReadOptions } from '@meridian/client/api/options';
 import type { NamespaceInfo, Receipt } from '@meridian/client/api/types';
 import { ON_LEVEL_WARNING } from '@meridian/client/arguments/level-warnings';
 import { MeridianClient } from '@meridian/client/client';
@@ -76,7 +76,7 @@ export async function withClient<Result>(
     ...settings,
     ...warnings,
     token: loadAccessToken(flags, dependencies),
-    ...loadTlsOptions(flags, dependencies),
+    ...transportOptions(flags, dependencies),
     ...(level === undefined ? {} : { consistency: level }),
     receipt: (flags.receipt || flags.explain) === true && ((receipt) => receipts.push(receipt)),
     session: sessionToken || true,
@@ -87,6 +87,12 @@ export async function withClient<Result>(
     if (sessionFile !== undefined && (client.session || sessionToken))
       writeSessionToken(sessionFile, client.session ?? '');
   });
+}
+
+/** Only `fetch` uses the proxy that the environment configures for Node, but it cannot take certificates. */
+function transportOptions(flags: ClientFlags, dependencies: Dependencies): Partial<ClientOptions> {
+  const tls = loadTlsOptions(flags, dependencies);
+  return dependencies.env.NODE_USE_ENV_PROXY === '1' && !tls.ca && !tls.clientCertificate ? { fetch } : tls;
 }
 
 export function parseReadOptions({ maxStaleness }: ClientFlags): ReadOptions {
@@ -106,7 +112,7 @@ export function clientAt(
   const { timeoutMs } = settingsFor(['timeoutMs'], flags, dependencies);
   const token = loadAccessToken(flags, dependencies);
   const place = { endpoint, ...(namespace === undefined ? {} : { namespace }) };
-  return new MeridianClient({ ...place, token, session: false, timeoutMs, ...loadTlsOptions(flags, dependencies) });
+  return new MeridianClient({ ...place, token, session: false, timeoutMs, ...transportOptions(flags, dependencies) });
 }
 
 /** A client of the node specified by the flags and settings, without a session. */
