@@ -40,8 +40,10 @@ export function clientOfRelease(session: Session, release: Release): PackagedCli
   const checkout = mkdtempSync(join(session.directory, `client-${release}-`));
   execFileSync('git', ['archive', '--output', `${checkout}.tar`, commit, ...SOURCES], { cwd: ROOT });
   execFileSync('tar', ['-xf', `${checkout}.tar`, '-C', checkout]);
-  const tsc = join(ROOT, 'node_modules/.bin/tsc');
-  execFileSync(tsc, ['-p', 'packages/client/tsconfig.build.json', '--noCheck'], { cwd: checkout });
+  const bundleFlags = ['--platform', 'node', '--file', 'packages/client/dist/client/src/index.js'];
+  execFileSync(join(ROOT, 'node_modules/.bin/rolldown'), ['packages/client/src/index.ts', ...bundleFlags], {
+    cwd: checkout,
+  });
   return clientOfCheckout(checkout);
 }
 
