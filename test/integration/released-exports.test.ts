@@ -42,7 +42,7 @@ it.each(RELEASES)('imports each value that %s exported, with its type and TTL', 
     if (encoding) expect(raw.toString(encoding), key).toBe(value);
     else expect(body.value, key).toEqual(collection ?? value);
     // The text has the digits that `JSON.parse` rounds.
-    if (key === 'json') expect(text).toContain(`"value":${raw}}`);
+    if (key === 'json') expect(text).toContain(`"value":${raw.toString()}}`);
     if (contentType && !collection) expect(body.contentType, key).toBe(contentType);
     if (ttl) expect(Date.parse(body.expiresAt as string) / 1_000, key).toBeCloseTo(Date.now() / 1_000 + ttl, -3);
     else expect(body.expiresAt, key).toBe(expiresAt ?? null);
