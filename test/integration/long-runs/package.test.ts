@@ -148,12 +148,13 @@ describe('the packages, installed outside of the checkout', () => {
   });
 });
 
-/** The examples of a page of the guide as one program, with these endpoints. */
+/** The examples of a page of the guide as one program, for a cluster of two regions with these endpoints. */
 async function examplesOf(page: string, endpoints: readonly string[]): Promise<string> {
   const guide = await readFile(join(ROOT, `docs/guide/${page}.md`), 'utf8');
   const examples = [...guide.matchAll(/^```ts\n(.*?)^```/gms)].map(([, example]) => example);
   return examples
     .join('')
     .replaceAll("'meridian/client'", "'@meridian/client'")
+    .replaceAll("'ap-northeast'", "'us-east'")
     .replaceAll(/http:\/\/127\.0\.0\.1:800(\d)/g, (_url, node) => endpoints[node % 2] as string);
 }
