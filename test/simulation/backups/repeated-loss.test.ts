@@ -55,7 +55,8 @@ it('restores the writes between two losses, if only a disk that still bootstraps
 
   const wanted = { kind: 'namespace', namespace: 'sole' } as const;
   const { rows, namespaces } = await planRestore(sourceOf(cluster), wanted, { cluster: undefined, observer: SILENT });
-  const keys = (await Array.fromAsync(rows.keys(namespaces[0]!.from))).map(({ key }) => key);
+  const keys: string[] = [];
+  for await (const { key } of rows.keys(namespaces[0]!.from)) keys.push(key);
   const reporters = rows.copies.filter(({ summary }) => summary?.losses.length === 2);
   await rows.close();
   expect(keys).toEqual(['between']);
