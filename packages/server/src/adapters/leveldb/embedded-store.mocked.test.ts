@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { randomBytes } from 'node:crypto';
-import { cp, mkdtemp, readdir, rename, rm, truncate, unlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, mkdtemp, readdir, rename, rm, truncate, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -662,7 +662,8 @@ describe('an embedded store', () => {
 
   it('says which file it cannot lock', async () => {
     await (await open()).close();
-    await writeFile(join(path, 'owner.lock'), Buffer.alloc(8_192, 'x'));
+    await rm(join(path, 'owner.lock'));
+    await mkdir(join(path, 'owner.lock'));
     await expect(open()).rejects.toMatchObject({
       name: 'StoreOpenError',
       message: expect.stringContaining('owner.lock') as string,

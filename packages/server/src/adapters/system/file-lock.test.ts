@@ -1,8 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lockBytes, lockFile } from './file-lock.ts';
+import { type FileLock, lockFile } from './file-lock.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -10,12 +11,24 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
+/** How release 0.11.0 locks a file on Node 22 and later. On Node 20, it locks the same bytes. */
+function lockWithSqlite(path: string): FileLock | undefined {
+  const database = new DatabaseSync(path, { timeout: 0 });
+  try {
+    database.exec('BEGIN EXCLUSIVE');
+    return { release: () => database.close() };
+  } catch (error) {
+    database.close();
+    expect(error).toMatchObject({ message: 'database is locked' });
+    return undefined;
+  }
+}
+
 describe('a locked file', () => {
   it.each([
-    ['SQLite', lockFile, lockFile],
-    ['bytes', lockBytes, lockBytes],
-    ['SQLite, then bytes', lockFile, lockBytes],
-    ['bytes, then SQLite', lockBytes, lockFile],
+    ['this release twice', lockFile, lockFile],
+    ['the previous release, then this one', lockWithSqlite, lockFile],
+    ['this release, then the previous one', lockFile, lockWithSqlite],
   ])('is had by one at a time: %s', (_, first, second) => {
     const path = join(directory, 'owner.lock');
     const held = first(path);

@@ -55,7 +55,7 @@ export class DemoFileRegistry {
     appendFileSync(join(this.#dataDir, LIST_FILE), lines.map((line) => `${line}\n`).join(''));
     for (const name of added) this.#listedNames.add(name);
     const gitignoreItself = existsSync(join(this.#dataDir, '.gitignore')) ? [] : ['.gitignore'];
-    const ignored = [...gitignoreItself, LIST_FILE, LOCK_FILE, `${LOCK_FILE}-journal`, ...this.#ownedNames];
+    const ignored = [...gitignoreItself, LIST_FILE, LOCK_FILE, ...this.#ownedNames];
     keepOutOfGit(
       this.#dataDir,
       ignored.map((name) => `/${name}`),

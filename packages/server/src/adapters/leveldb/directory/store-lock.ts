@@ -5,7 +5,8 @@ import { type FileLock, lockFile } from '../../system/file-lock.ts';
 const LOCK_FILE = 'owner.lock';
 
 /**
- * Locks the store against other processes. That includes earlier releases, whose storage engine would allow several writers.
+ * Locks the store against other processes. LevelDB's own lock is not enough: it is released while LevelDB is reopened,
+ * and does not cover a salvage or a migration.
  * @throws StoreOpenError IN_USE, NOT_WRITABLE
  */
 export function lockStore(path: string): FileLock {
