@@ -2,7 +2,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import type { CommitChanges } from '../commit-batch.ts';
 import { GarbageTracker } from './garbage.ts';
-import { emptyState } from './migration/migrate-from-lmdb.ts';
+import { emptyState } from './log/replay.ts';
 
 const MIB = 1024 * 1024;
 const ZEROS = new Uint8Array(16 * MIB);

@@ -1,28 +1,18 @@
 // Opens or creates the embedded LevelDB store. Normally, opening only replays Meridian's own write-ahead log into
-// LevelDB. Three cases need more:
-// - *Salvage*: if files are corrupt, the intact rows are copied to a new store.
-// - *Repair*: a store that a release up to 0.5.0 has written is checked for the effects of a LevelDB bug, and fixed.
-// - *Migration*: a store that an earlier release kept in LMDB is copied to LevelDB. The LMDB files stay until the
-//   migration is *final*, so that the operator can roll back to that release. If that release then writes to LMDB, the
-//   LevelDB data is *outdated*, and the next startup sets it aside and migrates again.
+// LevelDB. If files are corrupt, a *salvage* copies the intact rows to a new store. A store in an old form is converted
+// first (`migration/convert-old-store.ts`).
 //
 // Each step wraps the next: `openEmbeddedStore` locks the directory, `openPinned` and `openOrSalvage` handle salvage,
 // `openMonitored` detects corruption, and `openLocked` does the rest.
-//
-// The store's directory contains:
-// - `leveldb/`: the *data directory*, with the two segment files of the write-ahead log;
-// - `leveldb/rows/`: LevelDB's own files.
 
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { type StoreId, storeIdFor, storeNameOf } from '@meridian/core/base/ids';
+import { type StoreId, storeIdFor } from '@meridian/core/base/ids';
 import { type Store, StoreOpenError } from '../../ports/store.ts';
 import type { StoreState } from '../commit-batch.ts';
-import { LegacyLmdbStore, readLogModificationTimes } from '../lmdb/legacy-lmdb-store.ts';
 import type { FileLock } from '../system/file-lock.ts';
 import {
-  type CorruptFile,
   CorruptStoreError,
   isCorruption,
   readCorruptionReport,
@@ -37,39 +27,33 @@ import {
   replaceBySalvage,
 } from './corruption/replace-directory.ts';
 import { TableMonitor } from './corruption/table-monitor.ts';
-import { Database, type DatabaseLimits, type StoredMetadata, UnknownFormat } from './database.ts';
+import {
+  checkpointOf,
+  corruptStoreError,
+  DATA_DIRECTORY_NAME,
+  DataDirectory,
+  ensureConfiguredStore,
+  type OpenOptions,
+  reopenDatabase,
+  toOpenError,
+} from './data-directory.ts';
+import type { Database, DatabaseLimits, StoredMetadata } from './database.ts';
 import { DiskSpace, FREE_BYTES_TO_OPEN_MIN, RESERVE_BYTES } from './directory/disk-space.ts';
 import { PinnedDirectory } from './directory/pinned-directory.ts';
-import {
-  findUnusedPath,
-  makeDirectory,
-  readCreationTime,
-  syncDirectories,
-  touchAfterCreation,
-} from './directory/store-directory.ts';
+import { makeDirectory, readCreationTime, syncDirectories } from './directory/store-directory.ts';
 import { lockStore } from './directory/store-lock.ts';
-import { DISK_FULL_CODES, EmbeddedStore, type EmbeddedStoreOptions, STORE_ID_RANDOM_LENGTH } from './embedded-store.ts';
-import { CommitLog, removeEmptyLog, SEGMENT_FILES } from './log/commit-log.ts';
+import { EmbeddedStore, type EmbeddedStoreOptions, STORE_ID_RANDOM_LENGTH } from './embedded-store.ts';
+import { CommitLog, SEGMENT_FILES } from './log/commit-log.ts';
+import { buildMemtableFromLog, emptyState } from './log/replay.ts';
 import { FLUSH_LIMITS } from './logged-database.ts';
-import { liveTableSpans, readManifest, truncateLevelDbLogs } from './manifest.ts';
 import { Memtable } from './memtable/memtable.ts';
-import { messageOf } from './message-of.ts';
-import { buildMemtableFromLog, emptyState, migrateFromLmdb } from './migration/migrate-from-lmdb.ts';
-import { inspectTables } from './repair/inspect-tables.ts';
-import { isReportFalseAlarm, repairStore } from './repair/repair-store.ts';
-import { LEVELDB_FILES_DIRECTORY, type MigrationOrigin, mayHoldMetadata } from './stored-form.ts';
+import { convertOldStore } from './migration/convert-old-store.ts';
+import { isReportFalseAlarm } from './repair/repair-store.ts';
+import { LEVELDB_FILES_DIRECTORY, type MigrationOrigin, reportedCreationTime } from './stored-form.ts';
 import { ensureTestedVersions } from './tested-versions.ts';
-import { type DiskSpaceCheck, type LogCheckpoint, writeRows } from './write-rows.ts';
+import { writeRows } from './write-rows.ts';
 
 const MEBIBYTE = 1024 * 1024;
-
-/**
- * The subdirectory for LevelDB and the write-ahead log. A subdirectory is needed because earlier
- * releases keep files with the same names directly in the store's directory.
- */
-const DATA_DIRECTORY_NAME = 'leveldb';
-/** An outdated data directory is renamed to this prefix, followed by its last sequence. */
-const OUTDATED_PREFIX = `${DATA_DIRECTORY_NAME}-until-`;
 
 /** Scales LevelDB's buffers and files to the disk. Larger ones save compaction work, but need more free space. */
 function limitsFor({ totalBytes }: DiskSpace): DatabaseLimits {
@@ -114,15 +98,6 @@ export async function openEmbeddedStore(options: EmbeddedStoreOptions): Promise<
     await directory.close();
     throw directory.errorWithConfiguredPath(error);
   }
-}
-
-interface OpenOptions extends EmbeddedStoreOptions {
-  /** The store's directory, *pinned*: accessed through an open descriptor, whatever is later mounted at its path. */
-  readonly directory: PinnedDirectory;
-  /** The subdirectory that holds LevelDB and the write-ahead log. */
-  readonly dataDirectory: string;
-  /** Makes the store's directory durable, if it was created during this startup. */
-  readonly syncParents: () => Promise<void>;
 }
 
 /** Returns options whose paths resolve through the pinned directory. Their callbacks still get the configured path. */
@@ -223,58 +198,22 @@ async function openMonitored(options: OpenOptions, space: DiskSpace, lock: FileL
   }
 }
 
-function corruptStoreError(directory: string, files: readonly CorruptFile[], cause?: unknown): CorruptStoreError {
-  const names = files.map(({ name }) => name).join(', ');
-  const why = names ? `these files are damaged or missing: ${names}` : 'LevelDB has found damage in its files';
-  return new CorruptStoreError(
-    files,
-    `the store cannot be opened: ${join(directory, LEVELDB_FILES_DIRECTORY)}: ${why}`,
-    cause,
-  );
-}
-
-/** Opens LevelDB, repairs it if necessary, and then recovers, migrates or creates the store. `lock` is already held. */
+/** Opens LevelDB, and then recovers or creates the store. `lock` is already held. */
 async function openLocked(
   options: OpenOptions,
   space: DiskSpace,
   lock: FileLock,
   monitor: TableMonitor,
 ): Promise<Store> {
-  const { path, dataDirectory: directory } = options;
+  const { dataDirectory: directory } = options;
   const limits = options.sizes ?? limitsFor(space);
-  let { database, isNew } = await openDatabase(directory, limits, monitor);
-  let lmdbStore: LegacyLmdbStore | undefined;
+  const data = await DataDirectory.open(options, limits, monitor);
   try {
-    let storedMetadata = await readState(database, path);
-    lmdbStore = await openLmdbStoreAt(path, storedMetadata);
-    ensureConfiguredStore(lmdbStore?.state.id ?? storedMetadata?.state.id, options);
-    // `isSound` is set once the store is known to be free of the LevelDB bug's effects.
-    if (storedMetadata && !storedMetadata.head.isSound) {
-      // The inspection reads only SSTables, to which opening has flushed LevelDB's own log. Close LevelDB, so that they
-      // do not change meanwhile.
-      await database.close();
-      database = await openRepaired(options, limits, space, monitor);
-      storedMetadata = await readState(database, path);
-    }
-    // LevelDB's data is outdated if LMDB's last commit has changed since the migration recorded it in `origin.mark`.
-    const currentMetadata =
-      !lmdbStore || lmdbStore.lastCommit === storedMetadata?.origin?.mark ? storedMetadata : undefined;
-    if (!currentMetadata && !isNew) {
-      await database.close();
-      await monitor.releaseAllTables();
-      await emptyDataDirectory(storedMetadata, options);
-      ({ database, isNew } = await openDatabase(directory, limits, monitor));
-    }
-    const opened = currentMetadata
-      ? await recover(database, currentMetadata, space, options)
-      : await createOrMigrate(database, lmdbStore, space, options);
+    const metadata = await convertOldStore(data, space, options);
+    const opened = metadata
+      ? await recover(data.database, metadata, space, options)
+      : await create(data, space, options);
     const birth = reportedCreationTime(await readCreationTime(join(directory, SEGMENT_FILES[0])), opened.origin);
-    if (lmdbStore) {
-      await lmdbStore.close();
-      lmdbStore = undefined;
-      // Otherwise an earlier release could, after a rollback, reuse sequences that the LevelDB store has handed out.
-      await LegacyLmdbStore.markAsOutdatedCopy(path);
-    }
     // Salvage and migration replace these files, so they are watched only from here on.
     const neverReplaced = [LEVELDB_FILES_DIRECTORY, ...SEGMENT_FILES].map((name) => join(DATA_DIRECTORY_NAME, name));
     await options.directory.watch(neverReplaced, [join(DATA_DIRECTORY_NAME, LEVELDB_FILES_DIRECTORY, 'CURRENT')]);
@@ -283,7 +222,7 @@ async function openLocked(
     return new EmbeddedStore({
       ...options,
       ...opened,
-      database,
+      database: data.database,
       reopen,
       removeDiagnosticLog,
       space,
@@ -292,198 +231,15 @@ async function openLocked(
       monitor,
     });
   } catch (error) {
-    await database.close();
-    // Delete a partly created store, because the operator may roll back to an earlier release that needs the space.
-    // Delete LevelDB's directory first, because its metadata refers to the write-ahead log.
-    if (isNew)
-      await removeLevelDbFiles(directory)
-        .then(() => removeEmptyLog(directory))
-        .catch(() => undefined);
+    await data.abandon();
     throw error;
-  } finally {
-    await lmdbStore?.close();
   }
-}
-
-/**
- * Inspects a LevelDB that a release up to 0.5.0 has written, opens it, and repairs the outdated or resurrected rows
- * that a bug in LevelDB's snapshots may have caused.
- * @throws StoreOpenError, CorruptStoreError
- */
-async function openRepaired(
-  { path, dataDirectory: directory, onInspecting, onRepaired }: OpenOptions,
-  limits: DatabaseLimits,
-  space: DiskSpace,
-  monitor: TableMonitor,
-): Promise<Database> {
-  const levelDbPath = join(directory, LEVELDB_FILES_DIRECTORY);
-  let database: Database | undefined;
-  try {
-    const inspection = await inspectTables(levelDbPath, onInspecting);
-    database = await reopenDatabase(levelDbPath, limits, monitor);
-    await repairStore(database, inspection, (bytes) => space.hasRoomToOpenAfter(bytes));
-    onRepaired?.(inspection.faults, inspection.records);
-    return database;
-  } catch (error) {
-    await database?.close();
-    if (error instanceof CorruptStoreError) throw error;
-    throw toOpenError(
-      `the store at ${path} cannot be repaired now; check the disk and its free space, then start the node to try again`,
-      error,
-    );
-  }
-}
-
-/**
- * Checks that the data on disk belongs to the store that this node is configured for.
- * @throws StoreOpenError OTHER_STORE
- */
-function ensureConfiguredStore(id: StoreId | undefined, { path, storeName }: OpenOptions): void {
-  if (id === undefined || storeNameOf(id) === storeName) return;
-  throw new StoreOpenError(
-    'OTHER_STORE',
-    `the data at ${path} belongs to the store ${storeNameOf(id)}, not to ${storeName}: correct the store's path, or start the node that owns this data`,
-  );
-}
-
-/**
- * Returns the file creation time that the store reports (`Store.fileCreationTime`). If that time changes between
- * startups, the node concludes that it runs on a restored copy. A migration from LMDB creates new files, but must not
- * look like a copy.
- * Example: the LMDB file was created in January (`origin.formerBirth`), and the migration created the log in March
- * (`origin.birth`). While the log's creation time (`birth`) is still March, January is reported. Any other time means
- * that the log was copied, and is reported as it is.
- */
-function reportedCreationTime(birth: string | undefined, origin: MigrationOrigin | undefined): string | undefined {
-  return origin && birth === origin.birth ? origin.formerBirth : birth;
-}
-
-/** Opens the LMDB store that an earlier release has left, unless there is none or the migration is final. */
-async function openLmdbStoreAt(
-  path: string,
-  storedMetadata: StoredMetadata | undefined,
-): Promise<LegacyLmdbStore | undefined> {
-  if (storedMetadata?.isMigrationFinal) return undefined;
-  try {
-    return await LegacyLmdbStore.open(path);
-  } catch (error) {
-    // An unreadable LMDB store is harmless if it was migrated and shows no write since: LevelDB has all its data.
-    const lastWrite = await readLogModificationTimes(path);
-    if (storedMetadata && (lastWrite === undefined || lastWrite === storedMetadata.origin?.lastWrite)) return undefined;
-    // A `CorruptStoreError` would trigger a salvage of the LevelDB store, which is not the corrupt one.
-    throw error instanceof CorruptStoreError ? new StoreOpenError('UNREADABLE', error.message, error) : error;
-  }
-}
-
-/**
- * Clears the way for a migration or a new store. Data without metadata is left over from an interrupted startup, and is
- * deleted. An outdated store is only moved aside, because it may have the only copy of some writes.
- */
-async function emptyDataDirectory(
-  storedMetadata: StoredMetadata | undefined,
-  { path, dataDirectory: directory, onMovedAside }: OpenOptions,
-): Promise<void> {
-  if (!storedMetadata) return removeLevelDbFiles(directory);
-  // The name may be taken, because there may have been two rollbacks at the same sequence.
-  const asideDirectory = findUnusedPath(join(path, OUTDATED_PREFIX + storedMetadata.state.sequence));
-  await rename(directory, asideDirectory);
-  await mkdir(directory, 0o700);
-  onMovedAside?.(asideDirectory);
-}
-
-/** Deletes LevelDB's directory. It is renamed first, because LevelDB could not open a partly deleted directory. */
-async function removeLevelDbFiles(directory: string): Promise<void> {
-  const trash = join(directory, 'removed');
-  await rm(trash, { recursive: true, force: true });
-  await rename(join(directory, LEVELDB_FILES_DIRECTORY), trash);
-  await rm(trash, { recursive: true });
 }
 
 /** Durably deletes `LOG.old`, the diagnostic log that LevelDB wrote before it was last opened. */
 async function removeOldDiagnosticLog(levelDbPath: string): Promise<void> {
   await rm(join(levelDbPath, 'LOG.old'), { force: true });
   await syncDirectories(levelDbPath, join(levelDbPath, 'CURRENT'));
-}
-
-/**
- * Verifies LevelDB's files and opens it. If there is no database yet, it creates an empty one.
- * @throws CorruptStoreError, StoreOpenError UNREADABLE
- */
-async function openDatabase(
-  directory: string,
-  limits: DatabaseLimits,
-  monitor: TableMonitor,
-): Promise<{ readonly database: Database; readonly isNew: boolean }> {
-  try {
-    const levelDbPath = join(directory, LEVELDB_FILES_DIRECTORY);
-    const files = await readdir(levelDbPath).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return [];
-      throw error;
-    });
-    const isNew = !files.some((file) => file === 'CURRENT' || /\.(ldb|log)$/.test(file));
-    if (isNew) await makeDatabase(levelDbPath, limits);
-    const manifest = await readManifest(levelDbPath);
-    const corrupt = await monitor.checkAtStart(manifest.tables, (number) =>
-      mayHoldMetadata(manifest.spans.get(number)),
-    );
-    if (corrupt.length > 0) throw corruptStoreError(directory, corrupt);
-    await truncateLevelDbLogs(levelDbPath, manifest);
-    return {
-      // `false`: do not create a database. `heldTables` lets reads use the SSTables that the monitor keeps open.
-      database: await Database.open(levelDbPath, limits, false, {
-        heldTables: monitor,
-        keyRanges: liveTableSpans(manifest),
-      }),
-      isNew,
-    };
-  } catch (error) {
-    if (error instanceof CorruptStoreError) throw error;
-    throw new StoreOpenError(
-      'UNREADABLE',
-      `the store at ${directory} cannot be opened: ${messageOf(error)}; check the disk and the directory's permissions`,
-      error,
-    );
-  }
-}
-
-/**
- * Reopens LevelDB while the store is running. A missing directory is not corruption, because it may reappear.
- * @throws CorruptStoreError, or the error of LevelDB
- */
-async function reopenDatabase(levelDbPath: string, limits: DatabaseLimits, monitor: TableMonitor): Promise<Database> {
-  const manifest = existsSync(join(levelDbPath, 'CURRENT')) ? await readManifest(levelDbPath) : undefined;
-  if (manifest) await truncateLevelDbLogs(levelDbPath, manifest);
-  return Database.open(levelDbPath, limits, /* isNew */ false, {
-    heldTables: monitor,
-    keyRanges: manifest && liveTableSpans(manifest),
-  });
-}
-
-/**
- * Creates an empty database under a temporary name, and renames it once opening has synced it. LevelDB does not sync
- * its first manifest, so a power loss could otherwise leave a directory that LevelDB can never open.
- */
-async function makeDatabase(levelDbPath: string, limits: DatabaseLimits): Promise<void> {
-  const unfinished = `${levelDbPath}-new`;
-  for (const path of [unfinished, levelDbPath]) await rm(path, { recursive: true, force: true });
-  await (await Database.open(unfinished, limits, /* isNew */ true)).close();
-  await rename(unfinished, levelDbPath);
-}
-
-/** @throws StoreOpenError UNREADABLE, UNKNOWN_FORMAT */
-async function readState(database: Database, path: string): Promise<StoredMetadata | undefined> {
-  try {
-    return await database.readMetadata();
-  } catch (error) {
-    const [problem, why] =
-      error instanceof UnknownFormat
-        ? ([
-            'UNKNOWN_FORMAT',
-            `was written by another version (${error.message}): run the Meridian release that wrote it, or a newer one`,
-          ] as const)
-        : (['UNREADABLE', `cannot be read: ${messageOf(error)}; check the disk`] as const);
-    throw new StoreOpenError(problem, `the store at ${path} ${why}`, error);
-  }
 }
 
 interface OpenedStore {
@@ -493,59 +249,22 @@ interface OpenedStore {
   readonly origin: MigrationOrigin | undefined;
 }
 
-/** Creates a new store, or migrates the one that an earlier release has written. */
-async function createOrMigrate(
-  database: Database,
-  lmdbStore: LegacyLmdbStore | undefined,
-  space: DiskSpace,
-  {
-    path,
-    dataDirectory: directory,
-    storeName,
-    random,
-    syncParents,
-    limits = FLUSH_LIMITS,
-    onProgress = () => undefined,
-  }: OpenOptions,
-): Promise<OpenedStore> {
-  const log = await CommitLog.create(directory, limits.segmentBytes, random.uint32());
-  const hasRoomFor: DiskSpaceCheck = (bytes) => space.hasRoomToOpenAfter(bytes);
-  try {
-    // The log's files must be durable before LevelDB's metadata refers to them.
-    await syncDirectories(directory, directory);
-    await syncParents();
-    // `readCreationTime` trusts a file's creation time only if its change time differs.
-    await touchAfterCreation(join(directory, SEGMENT_FILES[0]));
-    if (!lmdbStore) {
-      const state = emptyState(storeIdFor(storeName, random.id(STORE_ID_RANDOM_LENGTH)));
-      // Flushing an empty memtable writes only the metadata. `false`: there are no replaced rows to look up.
-      await writeRows(database, new Memtable(state), checkpointOf(log), hasRoomFor, false);
-      return { log, state, isNew: true, origin: undefined };
-    }
-    const birth = await readCreationTime(join(directory, SEGMENT_FILES[0]));
-    // After a migration and a rollback, the LMDB store lacks the writes that were made to LevelDB in between, although
-    // peers may have seen them. So the second migration reports the creation time of the new files. The node then
-    // behaves as after a restore from a backup, and asks all peers for the missing writes.
-    const wasRolledBack = (await readdir(path)).some((name) => name.startsWith(OUTDATED_PREFIX));
-    const formerBirth = wasRolledBack ? birth : lmdbStore.fileCreationTime;
-    const origin = { mark: lmdbStore.lastCommit, lastWrite: await readLogModificationTimes(path), formerBirth, birth };
-    const state = await migrateFromLmdb(database, {
-      lmdbStore,
-      log: checkpointOf(log),
-      origin,
-      hasRoomFor,
-      onProgress,
-    });
-    return { log, state, isNew: false, origin };
-  } catch (error) {
-    await log.close();
-    throw toOpenError(
-      lmdbStore
-        ? `the store at ${path} cannot be migrated from LMDB to LevelDB; check the disk and its free space, then start the node to try again`
-        : `failed to create a new store in the directory ${path}; check its permissions and free space`,
-      error,
+async function create(data: DataDirectory, space: DiskSpace, options: OpenOptions): Promise<OpenedStore> {
+  const { path, storeName, random } = options;
+  await data.clear();
+  const failure = `failed to create a new store in the directory ${path}; check its permissions and free space`;
+  return data.initialize(failure, async (log) => {
+    const state = emptyState(storeIdFor(storeName, random.id(STORE_ID_RANDOM_LENGTH)));
+    // Flushing an empty memtable writes only the metadata. `false`: there are no replaced rows to look up.
+    await writeRows(
+      data.database,
+      new Memtable(state),
+      checkpointOf(log),
+      (bytes) => space.hasRoomToOpenAfter(bytes),
+      false,
     );
-  }
+    return { log, state, isNew: true, origin: undefined };
+  });
 }
 
 /** Recovers an existing store: replays the commits that only the write-ahead log has into LevelDB. */
@@ -569,15 +288,4 @@ async function recover(
       error,
     );
   }
-}
-
-/** What LevelDB's metadata records about the log: the last flushed entry, the salt in all entries, the file length. */
-function checkpointOf({ lastEntryNumber, salt, bytesMin }: CommitLog): LogCheckpoint {
-  return { logNumber: lastEntryNumber, logSalt: salt, logBytes: bytesMin };
-}
-
-function toOpenError(why: string, error: unknown): StoreOpenError {
-  if (error instanceof StoreOpenError && error.problem === 'OTHER_STORE') return error;
-  const problem = DISK_FULL_CODES.has((error as { code?: unknown }).code) ? 'NO_SPACE' : 'NOT_WRITABLE';
-  return new StoreOpenError(problem, `${why} (${messageOf(error)})`, error);
 }

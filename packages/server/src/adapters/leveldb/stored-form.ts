@@ -203,3 +203,18 @@ export function jsonBytes(value: unknown): Buffer {
 export function parseJsonBytes(bytes: Buffer): unknown {
   return JSON.parse(bytes.toString('utf8'));
 }
+
+/**
+ * Returns the file creation time that the store reports (`Store.fileCreationTime`). If that time changes between
+ * startups, the node concludes that it runs on a restored copy. A migration from LMDB creates new files, but must not
+ * look like a copy.
+ * Example: the LMDB file was created in January (`origin.formerBirth`), and the migration created the log in March
+ * (`origin.birth`). While the log's creation time (`birth`) is still March, January is reported. Any other time means
+ * that the log was copied, and is reported as it is.
+ */
+export function reportedCreationTime(
+  birth: string | undefined,
+  origin: MigrationOrigin | undefined,
+): string | undefined {
+  return origin && birth === origin.birth ? origin.formerBirth : birth;
+}

@@ -8,7 +8,7 @@ import { allChanges, bytes, key, ORIGIN, position, put } from '../../../../../te
 import { SMALL_LOG, withStore } from '../leveldb/embedded-store.testing.ts';
 import { CommitLog } from '../leveldb/log/commit-log.ts';
 import { LogEntryWriter } from '../leveldb/log/log-entry.ts';
-import { emptyState } from '../leveldb/migration/migrate-from-lmdb.ts';
+import { emptyState } from '../leveldb/log/replay.ts';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
 
 const ID = 'us-1.released' as StoreId;

@@ -16,8 +16,8 @@ import { Database, type DatabaseLimits, UnknownFormat } from '../database.ts';
 import { syncDirectories, touchAfterCreation } from '../directory/store-directory.ts';
 import { CommitLog, SEGMENT_FILES, salvageLogEntries } from '../log/commit-log.ts';
 import type { LogEntry } from '../log/log-entry.ts';
+import { emptyState } from '../log/replay.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import { emptyState } from '../migration/migrate-from-lmdb.ts';
 import { ALL_KEYS, spanContains, spansOverlap, type TableSpan } from '../sstable/table-file.ts';
 import {
   decodeRowIfIntact,
