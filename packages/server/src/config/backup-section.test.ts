@@ -16,6 +16,11 @@ it('fills in the defaults of a target for backups', () => {
   });
 });
 
+it.each(['35', '0s', '500ms', '5 days'])('rejects the time %j, and names its field', (time) => {
+  for (const field of ['keep', 'every'])
+    expect(() => read({ ...NIGHTLY, [field]: time })).toThrow(`backup.targets[0].${field}: expected a time`);
+});
+
 it.each(['file:///backups', '/backups', 's3://backups'])('takes the place %s', (url) => {
   expect(read({ ...NIGHTLY, url })).toHaveLength(1);
 });

@@ -1,6 +1,7 @@
 // Validates the cluster file's `backup` section. A target is a directory or bucket that receives a continuous backup.
 
 import { resolve } from 'node:path';
+import { parseDurationMs } from '@meridian/core/base/duration';
 import type { ClusterDocument } from './cluster-schema.ts';
 import type { ConfigErrorFactory } from './setting-error.ts';
 
@@ -17,9 +18,9 @@ export interface ClusterBackupTarget extends Omit<RawBackupTarget, 'keep' | 'eve
 const URL_PATTERN = /^(?:\/|file:\/\/\/|s3:\/\/[^@]+$)/i;
 const DEFAULT_RETENTION = '35d';
 const DEFAULT_INTERVAL = '10s';
-const MS_PER_UNIT: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const DURATION_MS_MIN = 1_000;
 
-/** Fills in defaults. Throws the error that `errorAt` returns for duplicate target names, or for an unknown region. */
+/** Fills in defaults. Throws the error that `errorAt` returns for a duplicate name, an unknown region or an invalid time. */
 export function parseBackupTargets(
   targets: readonly RawBackupTarget[],
   regions: readonly string[],
@@ -42,8 +43,8 @@ export function parseBackupTargets(
     return {
       ...target,
       ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(directory, credentialsFile) }),
-      keepMs: durationMs(keep),
-      everyMs: durationMs(every),
+      keepMs: durationMs(keep, `${where}.keep`, errorAt),
+      everyMs: durationMs(every, `${where}.every`, errorAt),
     };
   });
 }
@@ -63,7 +64,11 @@ function checkUrl(url: string, where: string, errorAt: ConfigErrorFactory): void
     throw errorAt(where, 'expected file:///backups or s3://bucket/prefix, without credentials');
 }
 
-/** The schema has already validated the format. */
-function durationMs(text: string): number {
-  return Number(text.slice(0, -1)) * (MS_PER_UNIT[text.slice(-1)] ?? 0);
+function durationMs(text: string, where: string, errorAt: ConfigErrorFactory): number {
+  const ms = parseDurationMs(text);
+  if (ms !== undefined && ms >= DURATION_MS_MIN) return ms;
+  throw errorAt(
+    where,
+    `expected a time of at least 1s with its unit, such as 10s or 35d, found ${JSON.stringify(text)}`,
+  );
 }

@@ -44,7 +44,7 @@ it.each([
   ['[s3://shop]', '[shop]', 'backup.places[0]: expected file:///'],
   ['places', 'place', 'unknown field'],
   ['region: eu', 'regions: eu', 'unknown field'],
-  ['2h', '0h', 'is not a time'],
+  ['2h', '0h', 'keep: expected a time of at least 1s'],
   ['aws', 'aws, credentialsFile: a', 'leave out credentialsFile'],
   ['aws', 'aws, credentialsCommand: a', 'leave out credentialsFile'],
   ['https://watch', 'watch', 'alerts.heartbeat: expected a URL'],

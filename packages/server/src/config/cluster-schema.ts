@@ -131,9 +131,7 @@ const Limits = Type.Object(
   NO_OTHER_FIELDS,
 );
 
-export const DURATION_PATTERN = '^[1-9]\\d{0,6}[smhd]$';
 export const PUBLIC_KEY_PATTERN = '^age1[0-9a-z]+$';
-const Duration = Type.String({ pattern: DURATION_PATTERN });
 const BackupTarget = Type.Object(
   {
     name: Name,
@@ -145,8 +143,8 @@ const BackupTarget = Type.Object(
     credentials: Type.Optional(Type.Enum(['aws'])),
     credentialsFile: Type.Optional(Text),
     credentialsCommand: Type.Optional(Text),
-    keep: Type.Optional(Duration),
-    every: Type.Optional(Duration),
+    keep: Type.Optional(Type.String()),
+    every: Type.Optional(Type.String()),
     bytesPerSecond: Type.Optional(Type.Integer({ minimum: 1_000 })),
   },
   NO_OTHER_FIELDS,

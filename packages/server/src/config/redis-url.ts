@@ -1,5 +1,6 @@
 // Parses the URL of a Redis server: the cache in front of a PostgreSQL store, or the source of an import.
 
+import { parseDurationMs } from '@meridian/core/base/duration';
 import { type DatabaseCertificateFiles, parseUrlPart, percentDecodePart, UrlParameters } from './database-url.ts';
 import { bytes, integer, type SettingParser, textMatching } from './setting-kinds.ts';
 
@@ -108,9 +109,8 @@ function duration(minMs: number, maxMs: number): SettingParser<number> {
   return {
     expected: `a time like 500ms or 60s, from ${minMs} to ${maxMs} ms`,
     parse: (text) => {
-      const [, digits, unit] = /^(\d{1,9})(ms|s)$/.exec(text) ?? [];
-      const ms = Number(digits) * (unit === 's' ? 1_000 : 1);
-      return ms >= minMs && ms <= maxMs ? ms : undefined;
+      const ms = parseDurationMs(text);
+      return ms !== undefined && ms >= minMs && ms <= maxMs ? ms : undefined;
     },
   };
 }

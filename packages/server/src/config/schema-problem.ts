@@ -4,13 +4,7 @@ import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { NAMESPACE_PATTERN } from '@meridian/core/cluster/access/grants';
 import type { TObject, TSchema } from 'typebox';
 import Value from 'typebox/value';
-import {
-  DURATION_PATTERN,
-  NAME_PATTERN,
-  PUBLIC_KEY_PATTERN,
-  SHA256_PATTERN,
-  SUBJECT_PATTERN,
-} from './cluster-schema.ts';
+import { NAME_PATTERN, PUBLIC_KEY_PATTERN, SHA256_PATTERN, SUBJECT_PATTERN } from './cluster-schema.ts';
 
 interface SchemaProblem {
   /** In readable form: `regions[0].nodes[1].http`. Empty for the whole document. */
@@ -67,7 +61,6 @@ function describeWrongValue(failure: Failure, found: string): string {
 const PATTERN_TEXTS: Readonly<Record<string, string>> = {
   [NAME_PATTERN]: 'a name of 1 to 63 characters a-z, 0-9 and -, not beginning with -',
   [NAMESPACE_PATTERN]: "the name of a namespace, or a name prefix followed by '*'",
-  [DURATION_PATTERN]: 'a time such as 10s or 35d',
   [SUBJECT_PATTERN]: 'the name of a certificate, such as CN=shop, DNS:shop.example or URI:spiffe://example/shop',
 };
 

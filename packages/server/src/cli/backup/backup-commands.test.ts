@@ -295,7 +295,8 @@ describe('meridian backup', () => {
     const [first] = await writeBackup();
     expect((await backup('prune', './backups', '--keep', '1d', '--yes')).out).toBe('Removed 0 objects, 0 B.\n');
     expect(readFileSync(first).length).toBeGreaterThan(0);
-    expect(await backup('prune', './backups', '--keep', 'long')).toMatchObject({ code: 2 });
+    for (const keep of ['long', '35'])
+      expect(await backup('prune', './backups', '--keep', keep, '--yes')).toMatchObject({ code: 2 });
   });
 
   it('says that a node is too old for it', async () => {

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { parseDurationMs } from '@meridian/core/base/duration';
 import { readClusterFile } from '../../config/cluster-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type Backup, type BackupAddress, BackupTargetError } from '../../ports/backup-target.ts';
@@ -10,7 +11,6 @@ import type { BackupSource } from '../../restore/read/read-backup.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { parseTtlSeconds } from '../input/ttl.ts';
 
 export interface BackupReadFlags {
   readonly keyFile?: readonly string[];
@@ -118,8 +118,8 @@ export const isAbsoluteTime = (at: string | undefined): boolean => at !== undefi
 
 /** Parses `--at` into a timestamp. */
 function parseRestorePoint(at: string, nowMs: number): number {
-  const secondsAgo = /[smhd]$/.test(at) ? parseTtlSeconds(at) : undefined;
-  if (secondsAgo) return nowMs - 1_000 * secondsAgo;
+  const ageMs = parseDurationMs(at);
+  if (ageMs) return nowMs - ageMs;
   const timeMs = WITH_ZONE.test(at) ? Date.parse(at) : Number.NaN;
   if (Number.isNaN(timeMs))
     throw new SettingError('at', 'expected a time with its zone, such as 2026-12-24T18:30:00Z, or an age, such as 15m');

@@ -3,6 +3,7 @@
 import { closeSync, fsyncSync, openSync, writeSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
+import { parseDurationMs } from '@meridian/core/base/duration';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { SettingError } from '../../config/setting-error.ts';
 import { excludeWriters } from '../../restore/manage/exclude-writers.ts';
@@ -14,7 +15,6 @@ import { type ClientFlags, clientOf } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
-import { parseTtlSeconds } from '../input/ttl.ts';
 import { printNotice } from '../output/print.ts';
 import { printOutcome, printTableOrJson } from '../output/results.ts';
 import { REAL_TIME } from './backup-cluster.ts';
@@ -168,13 +168,13 @@ export async function prune(
   flags: BackupReadFlags & ConfirmFlags & { readonly keep: string },
   dependencies: Dependencies,
 ): Promise<void> {
-  const keepSeconds = parseTtlSeconds(flags.keep);
-  if (!keepSeconds) throw new SettingError('keep', 'expected a duration such as 35d');
+  const keepMs = parseDurationMs(flags.keep);
+  if (!keepMs) throw new SettingError('keep', `expected a time with its unit, such as 35d, found '${flags.keep}'`);
   const backup = await openForReading(targetArgument, flags, dependencies);
   const textOf = ({ objects, bytes }: PruneTotals): string => `${plural(objects, 'object')}, ${bytesText(bytes)}`;
   const pruned = await pruneBackup(
     backup,
-    Date.now() - 1_000 * keepSeconds,
+    Date.now() - keepMs,
     (planned) => confirm(`Remove ${textOf(planned)}?`, flags, dependencies),
     printingObserver(flags, dependencies),
   ).catch(rethrowAsCommandFailure);

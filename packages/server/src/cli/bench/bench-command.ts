@@ -1,5 +1,6 @@
 // Defines the `meridian bench` command and its options.
 
+import { parseDurationMs } from '@meridian/core/base/duration';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { bytes, integer, type SettingParser } from '../../config/setting-kinds.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -85,14 +86,11 @@ function parseWorkload(text: string): string | undefined {
   return Object.keys(WORKLOADS).find((name) => name === text.toLowerCase());
 }
 
-const MS_PER_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
-
 /** Makes an option that takes a duration such as `30s`, and parses it to milliseconds. */
 function timeOption(flags: string, description: string, msMin: number): Option {
   const parse = (text: string): number | undefined => {
-    const [, count, unit = 's'] = /^(\d{1,6})(ms|s|m|h)?$/.exec(text) ?? [];
-    const ms = Number(count) * (MS_PER_UNIT[unit] as number);
-    return ms >= msMin ? ms : undefined;
+    const ms = parseDurationMs(text, 's');
+    return ms !== undefined && ms >= msMin ? ms : undefined;
   };
   return new Option(flags, description).argParser(
     argumentParser({ expected: 'seconds, or a time such as 30s or 5m', parse }),

@@ -7,7 +7,7 @@ import type { NamespaceInfo, Receipt } from '@meridian/client/api/types';
 import { ON_LEVEL_WARNING } from '@meridian/client/arguments/level-warnings';
 import { MeridianClient } from '@meridian/client/client';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
-import { parseStalenessMs, STALENESS_FORMAT_HINT } from '@meridian/core/base/staleness';
+import { DURATION_FORMS, parseDurationMs } from '@meridian/core/base/duration';
 import { readSettings, TOKEN_VARIABLE } from '../../config/read-settings.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import type { SettingName, Settings } from '../../config/settings.ts';
@@ -97,8 +97,8 @@ function transportOptions(flags: ClientFlags, dependencies: Dependencies): Parti
 
 export function parseReadOptions({ maxStaleness }: ClientFlags): ReadOptions {
   if (maxStaleness === undefined) return {};
-  const maxStalenessMs = parseStalenessMs(maxStaleness);
-  if (maxStalenessMs === undefined) throw new SettingError('--max-staleness', `expected ${STALENESS_FORMAT_HINT}`);
+  const maxStalenessMs = parseDurationMs(maxStaleness);
+  if (maxStalenessMs === undefined) throw new SettingError('--max-staleness', `expected ${DURATION_FORMS}`);
   return { maxStalenessMs };
 }
 

@@ -1,16 +1,15 @@
+import { parseDurationMs } from '@meridian/core/base/duration';
 import { InvalidArgumentError } from 'commander';
 import { SettingError } from '../../config/setting-error.ts';
-
-const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
 /** Describes what `parseTtlSeconds` accepts, for messages. */
 export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for never';
 
-/** Returns seconds, `null` for a value that never expires, or `undefined` if the text is not a valid TTL. */
+/** Returns whole seconds, `null` for a value that never expires, or `undefined` if the text is not a valid TTL. */
 export function parseTtlSeconds(text: string): number | null | undefined {
   if (text === 'null') return null;
-  const [, count, unit = 's'] = /^([1-9]\d{0,9})([smhd]?)$/.exec(text) ?? [];
-  return count === undefined ? undefined : Number(count) * (SECONDS_PER_UNIT[unit] ?? 1);
+  const seconds = (parseDurationMs(text, 's') ?? 0) / 1_000;
+  return seconds > 0 && Number.isInteger(seconds) ? seconds : undefined;
 }
 
 /**

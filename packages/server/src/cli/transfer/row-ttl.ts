@@ -17,8 +17,8 @@ export function parseRowTtl(ttlCell: unknown, expiryCell?: unknown): RowTtl | { 
   if (typeof ttlCell !== 'string') return { ttl: ttlCell, expiresAt };
   const text = ttlCell.trim();
   if (text === '') return { expiresAt };
-  // Some programs write whole numbers as 60.0 if the column has empty cells.
-  const ttl = parseTtlSeconds(text.replace(/\.0+$/, ''));
+  // Some programs write whole numbers as 60.0 if the column has empty cells. But 60.000 may mean 60 thousand.
+  const ttl = parseTtlSeconds(text.replace(/(?<=^\d+)\.(?!000$)0+$/, ''));
   return ttl === undefined ? { problem: `The "ttl" must be ${TTL_FORMS}, not ${JSON.stringify(text)}.` } : { ttl };
 }
 

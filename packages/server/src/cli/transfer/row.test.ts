@@ -31,6 +31,9 @@ it.each([
 
 it.each([
   ['60.0', '', { ttl: 60 }],
+  ['1.5h', '', { ttl: 5_400 }],
+  ['60.000', '', { problem: expect.stringContaining('"60.000"') }],
+  ['1500ms', '', { problem: expect.stringContaining('"1500ms"') }],
   [' ', 'null', { expiresAt: null }],
   ['', ' 2030-01-02 03:04:05+01', { expiresAt: '2030-01-02T03:04:05+01:00' }],
   ['', '2030-01-02 03:04:05 -0530', { expiresAt: '2030-01-02T03:04:05-05:30' }],
