@@ -51,7 +51,7 @@ export async function runCommand(args: readonly string[], options: CommandOption
     stdin,
     env: { NO_COLOR: '1', ...options.env },
     workingDirectory: options.folder ?? '/nonexistent',
-    version: '0.1.0',
+    version: '1.2.3',
     selfCommand: [],
     signals: options.signals ?? new EventEmitter(),
     openBackup: options.openBackup ?? openBackup,

@@ -102,7 +102,7 @@ async function openEmbedded(
       else
         log.warn(
           { event: 'upgrade.rows_repaired', ...details },
-          'repaired incorrect rows or index entries from an earlier release; see the changelog of 0.6.0',
+          'repaired incorrect rows or index entries from an earlier release',
         );
     },
     onMovedAside: (directory) =>

@@ -38,7 +38,7 @@ process.exitCode = await run(process.argv.slice(2), {
   stdin: process.stdin,
   env: process.env,
   workingDirectory: process.cwd(),
-  version: '0.1.0',
+  version: '1.2.3',
   selfCommand: [process.execPath, import.meta.filename],
   signals: process,
   openBackup,
