@@ -2,7 +2,6 @@
 # and one Redis. Host names are the service names there, and secrets are where Compose mounts them.
 cluster: compose
 secretFile: /run/secrets/cluster
-# Releases before 0.9.0 reject this field. When you upgrade from one, leave it out until `meridian upgrade finish`.
 emptyNodesWait: true
 regions:
   - name: us-east

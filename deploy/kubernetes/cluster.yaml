@@ -1,7 +1,6 @@
 # Three regions in one Kubernetes cluster. The hosts are the DNS names of the pods.
 cluster: kubernetes
 secretFile: /run/secrets/cluster/secret
-# Releases before 0.9.0 reject this field. When you upgrade from one, leave it out until `meridian upgrade finish`.
 emptyNodesWait: true
 regions:
   - name: us-east

@@ -14,7 +14,7 @@ import type { KeyHistory, Write } from './write-history.ts';
 
 /** The operator remembers the times of so many backups. */
 const KNOWN_TIMES = 3;
-/** Copies of release 0.6.0 that are closer together count as simultaneous (docs/operations/upgrading-older-releases.md). */
+/** Copies of release 0.6.0 that are closer together count as simultaneous (docs/operations/upgrading.md). */
 const SIMULTANEOUS_MS = 1_000;
 
 /** A restore may lack a write that the cluster has lost, if it says so. */

@@ -1,7 +1,6 @@
 # One region in each Kubernetes cluster. Replace the hosts with those of your load balancers.
 cluster: kubernetes
 secretFile: /run/secrets/cluster/secret
-# Releases before 0.9.0 reject this field. When you upgrade from one, leave it out until `meridian upgrade finish`.
 emptyNodesWait: true
 regions:
   - name: us-east

@@ -21,8 +21,8 @@ export const OUTER_BODY_BYTES_MAX = 256 * 1024;
 export const SEND_ALONE = 421;
 
 /**
- * A client appends this to `Accept`, and a node then lists `SHARING` in `Meridian-Batching`. Nodes do not offer it
- * unasked, because a client of 0.10.0 takes any such header as leave to batch.
+ * A client appends this to `Accept`, and a node then lists `SHARING` in `Meridian-Batching`. The previous release's
+ * nodes do not offer it unasked.
  */
 export const ASKS_FOR_SHARING = ', application/json;shared=1';
 export const SHARING = 'shared';
