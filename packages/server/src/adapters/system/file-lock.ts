@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 
 /** The part of `fs-native-extensions` that is used here. */
 interface NativeLocks {
-  tryLock(file: number): boolean;
+  readonly tryLock: (file: number) => boolean;
 }
 
 export interface FileLock {
