@@ -131,11 +131,12 @@ describe.each(TRANSPORTS)('the transport %s', (_name, scheme, isDirect, create) 
       for (let left = count; left > 0; left--) response.write(part);
       response.end(() => (isWritten = true));
     };
-    const { stream = [] } = await send({ method: 'GET', isStream: true }).response;
+    // Lock the stream at once, as a watch does. Node's `fetch` cancels an unlocked one when it collects the response.
+    const parts = (await send({ method: 'GET', isStream: true }).response).stream?.values() ?? [];
     await setTimeout(100);
     expect(isWritten).toBe(false);
     let length = 0;
-    for await (const bytes of stream) length += bytes.length;
+    for await (const bytes of parts) length += bytes.length;
     expect(length).toBe(count * part.length);
   });
 

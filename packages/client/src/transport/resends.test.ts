@@ -1,5 +1,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { MeridianClient } from '../client.ts';
+import { NETWORK } from './network.ts';
+import { defaultNetwork as portableNetwork } from './portable-network.ts';
 import { resendGuardFor } from './resends.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
@@ -11,7 +13,8 @@ it.each([
   const fetch = vi.fn<typeof globalThis.fetch>().mockRejectedValue(new TypeError('client error (Connect): refused'));
   vi.stubGlobal('Deno', {});
   if (!isOwn) vi.stubGlobal('fetch', fetch);
-  const client = new MeridianClient({ endpoint: 'http://a', ...(isOwn && { fetch }) });
+  const inDeno = { [NETWORK]: portableNetwork(undefined) };
+  const client = new MeridianClient({ endpoint: 'http://a', ...(isOwn ? { fetch } : inDeno) });
   await expect(client.put('k', 1)).rejects.toMatchObject({ wasSent: isOwn });
   expect(fetch.mock.lastCall?.[1]?.body).toEqual(body);
 });
