@@ -12,7 +12,7 @@ import type { Backup } from '../../ports/backup-target.ts';
 import { namespacesWithWritesBefore } from '../merge/earlier-releases.ts';
 import type { MergedRows } from '../merge/merged-rows.ts';
 import type { ReplicaCopies } from '../merge/replica-map.ts';
-import { mergeEncodedRows } from '../merge/row-table.ts';
+import { deletedRowKey, mergeEncodedRows } from '../merge/row-table.ts';
 import type { StoreCopy } from '../merge/store-copy.ts';
 import { lastPointPerStore, type StorePoint } from '../points/restore-point.ts';
 import { flagMixedHistories } from './mixed-histories.ts';
@@ -184,11 +184,14 @@ async function recoverIn(
   for await (const wholePage of lostRows.table.pages(id)) {
     const page = wholePage.filter(([key]) => isLost(key));
     const found = await rows.table.get(page.map(([key]) => key));
+    const deletedRows = await rows.table.get(page.map(([key]) => deletedRowKey(key)));
     const changed = new Map<RecordKey, Uint8Array>();
     for (const [at, [key, lostRow]] of page.entries()) {
       const row = await withIntentApplied(id, lostRows, lostRow);
       const survivingRow = ignoreEmptyRegister(found[at]);
-      if (!survivingRow && !shouldAddAbsentKey(key, row)) continue;
+      const deletedRow = deletedRows[at];
+      const isDeleted = deletedRow !== undefined && newerRowAcrossLoss(deletedRow, row, lostRows.atMs) === deletedRow;
+      if (!survivingRow && (isDeleted || !shouldAddAbsentKey(key, row))) continue;
       const newest = survivingRow ? newerRowAcrossLoss(survivingRow, row, lostRows.atMs) : row;
       if (newest === survivingRow || !rows.shouldMergeRow({ key, record: newest })) continue;
       changed.set(key, newest);

@@ -9,7 +9,7 @@ import { type NamespaceRemovals, shortKeyHash } from '../../node/backup/segment-
 import { beganAfter } from './earlier-releases.ts';
 import type { MergedRows } from './merged-rows.ts';
 import { intersectsEveryMajority, type ReplicaCopies } from './replica-map.ts';
-import type { CopyHolding } from './row-table.ts';
+import { type CopyHolding, deletedRowKey } from './row-table.ts';
 import type { StoreCopy } from './store-copy.ts';
 
 /*
@@ -85,6 +85,8 @@ export async function dropDeletedData(rows: MergedRows): Promise<void> {
         } = isRegisterBytes(row) ? judgeRegister(row, evidence) : judgeRecord(row, evidence);
         if (lostBy) lostBy.lacksValues = true;
         if (remainingRow !== row) changedRows.set(key, remainingRow);
+        // The rows of lost disks are merged in later, and must not resurrect the key.
+        if (!remainingRow && !isRegisterBytes(row)) changedRows.set(deletedRowKey(key), row);
         if (remainingRow && isInDoubt)
           rows.flagRisk(
             'older-copy',

@@ -40,6 +40,9 @@ export interface CopiedRow {
 /** The LevelDB key of a `CopyHolding`. It cannot collide with a row, because no namespace id starts with U+0001. */
 const holdingKey = (copy: number, key: RecordKey): string => `\u0001${copy} ${key}`;
 
+/** Where the last known row of a deleted key is kept. No namespace id starts with U+0002 either. */
+export const deletedRowKey = (key: RecordKey): RecordKey => `\u0002${key}` as RecordKey;
+
 /**
  * Keeps the merged rows and the holdings in a temporary LevelDB, so that a large backup takes no more memory than a
  * small one. `close` removes the database.

@@ -359,6 +359,25 @@ describe('the copy of a lost disk', () => {
     expect(await restored([lost, between, later], ONLY_US)).toBe('without lost');
   });
 
+  it.each([
+    ['a tombstone', null],
+    ['a later value', Buffer.from('later')],
+  ])('brings back no key of which an older copy has %s, and a newer one nothing', async (_what, body) => {
+    const loss = lossOf('us-1', 'eu-1');
+    const before = [written('deleted', US, 1), written('lost', US, 2)];
+    const since = {
+      key: recordKey(SHOP, 'deleted'),
+      record: encodeRecord(record([sibling(dot(AP, 5), hour(3), { body })])),
+    };
+    const copies: Copy[] = [
+      [US, 1, before, {}],
+      [EU, 1, before, {}],
+      [AP, 4, [since], loss],
+      [NEW_US, 5, [], { ...loss, ...removed(5, false) }],
+    ];
+    expect(await restored(copies)).toBe('lost2');
+  });
+
   it('is named if the cluster has had only an older value since', async () => {
     const having = (round: number): Copy[] => [
       [US, 1, [chosen('a', 9)], {}],
