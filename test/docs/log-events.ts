@@ -27,8 +27,6 @@ export const EXPLANATIONS: Readonly<Record<string, string>> = {
   'audit.would_deny': 'Access control is in `log` mode, and allowed a request that `enforce` would reject.',
   'backup.failed': runbook('a-backup-is-late-or-incomplete'),
   'clock.skewed': runbook('a-clock-is-wrong'),
-  'cluster.database_shared':
-    "Another cluster has used this store's database. Give each cluster its own database, and check the data.",
   'cluster.foreign_peer':
     "A peer's store belongs to another cluster, so the peer is rejected. Restart the node that has the wrong store with its own, or an empty one.",
   'config.secret_file_readable': 'Other users can read a secret or token file. Run `chmod 600` on it.',

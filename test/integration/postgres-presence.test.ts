@@ -20,12 +20,13 @@ it('opens a database under another cluster name only after its node has stopped'
     const system = { clock: systemClock, random: systemRandom, log: SILENT_LOG };
     const { store } = await openStore(node, false, stub({}), {
       ...system,
-      databaseUser: buildDatabaseUser(file, node, [Uint8Array.of(secret)]),
+      databaseUser: buildDatabaseUser(file, node, [Uint8Array.of(secret)], 'shop'),
     });
     onTestFinished(() => store.close());
     return store;
   };
   const running = await open('shop', 1);
+  await running.setMetadataEntry('cluster', 'shop');
   await expect(open('staging', 2)).rejects.toThrow(/in use by node us-1 of the cluster shop.*DELETE/);
   await expect(open('staging', 1)).rejects.toThrow(/in use.*stop all its nodes/);
   await running.close();

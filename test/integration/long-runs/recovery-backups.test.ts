@@ -2,8 +2,9 @@
 
 // The recoveries from backups in docs/operations, and that of a dropped namespace.
 
-import { globSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseClusterFile } from '@meridian/server/config/cluster-file';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
@@ -158,7 +159,10 @@ it.for<Setup>([{ replicas: 1, regions: { ...THREE_REGIONS, 'eu-central': ['eu-1'
     writeFileSync(play.path('backup.yaml'), withPorts(page.blocks('yaml').join('')));
     const [makeSecret = '', serve = '', ...transfer] = page.commands().map(withPorts);
     await play.run(makeSecret);
-    const copy = new MeridianProcess(serve.split(' ').slice(1), { folder: play.cluster.directory });
+    const original = parseClusterFile(play.cluster.file, readFileSync(play.cluster.file, 'utf8')).cluster;
+    const copy = new MeridianProcess(serve.replace('production', original).split(' ').slice(1), {
+      folder: play.cluster.directory,
+    });
     test.onTestFinished(async () => void (await copy.kill()));
     await copy.waitFor('the copy is ready', () => copy.events('ready').length > 0);
     await play.run(...forEachNamespace(transfer));

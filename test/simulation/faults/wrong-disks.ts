@@ -1,4 +1,5 @@
 import { MeridianError } from '@meridian/core/base/errors';
+import { StoreOpenError } from '@meridian/server/ports/store';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';
 import { contentOf, disksOfOtherCluster } from '../cluster/other-cluster.ts';
@@ -24,11 +25,15 @@ export function wrongDisks({ cluster, workloads, has, tell }: Run, random: Seede
     const before = contentOf(disk);
     tell(`${member.name} starts on ${foreign ? `a store of the other cluster ${name}` : 'an empty store, cut off'}`);
     undo = async () => (member.process ? undefined : cluster.start(member));
-    const mistaken = await cluster.startByMistake(member, disk, foreign === undefined);
+    const mistaken = await cluster.startByMistake(member, disk, foreign === undefined).catch((error: unknown) => {
+      if (!(error instanceof StoreOpenError && error.problem === 'OTHER_STORE')) throw error;
+    });
+    if (foreign && name === 'staging' && (mistaken || contentOf(disk) !== before))
+      throw new InvariantBroken(1, `${member.name} has opened another cluster's store`);
     await time.sleep(random.between(500, 4_000));
-    const service = mistaken.process?.node.service;
+    const service = mistaken?.process?.node.service;
     // With the same name, a node can know of the mistake only once it has met a peer.
-    if (service && (!foreign || name === 'staging')) {
+    if (service && !foreign) {
       const asked = Promise.all([
         Promise.resolve(service.keyValues.get('default', 'foreign', OPTIONS)).catch((error: unknown) => error),
         service.status.health(),
@@ -36,11 +41,9 @@ export function wrongDisks({ cluster, workloads, has, tell }: Run, random: Seede
       // Another fault may restart the node meanwhile.
       const [response, health] = (await Promise.race([asked, time.sleep(OPTIONS.timeoutMs)])) ?? [];
       // An empty store that was added online waits for the older stores in another state.
-      const states = foreign ? ['other-cluster'] : ['empty-alone', ...(has('layout-changes') ? ['joining'] : [])];
+      const states = ['empty-alone', ...(has('layout-changes') ? ['joining'] : [])];
       if (health && !(response instanceof MeridianError && states.includes(health.state)))
         throw new InvariantBroken(1, `${member.name} is ${health.state} on a wrong store`);
-      if (foreign && contentOf(disk) !== before)
-        throw new InvariantBroken(1, `${member.name} has changed another cluster's store`);
     }
     if (!isOver) await undo();
   };

@@ -2,38 +2,17 @@ import { type Mutation, scenario } from './mutation.ts';
 
 const NODE = 'packages/server/src/node';
 const IDENTITY = 'packages/core/src/cluster/cluster-identity.ts';
-const MEMBERSHIP = `${NODE}/cluster/membership.ts`;
 
 export const MISTAKE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'cluster-id-ignored': {
     rule: 'stores with different cluster ids exchange nothing',
-    edits: [{ file: IDENTITY, find: 'one.id === other.id && namesFit', replacement: 'namesFit' }],
+    edits: [{ file: IDENTITY, find: 'one.id === other.id', replacement: 'true' }],
     foundBy: scenario('other-cluster', 'storeOfClusterWithSameName'),
   },
-  'clone-taken-for-original': {
-    rule: 'a renamed clone is another cluster',
-    edits: [{ file: IDENTITY, find: 'outdatedStore.name !== nameInFile && ', replacement: '' }],
-    foundBy: scenario('other-cluster', 'diskOfRenamedClone'),
-  },
-  'unconfirmed-store-used': {
-    rule: 'a store that remembers another cluster name serves only once a peer has confirmed it',
-    edits: [{ file: MEMBERSHIP, find: 'this.#witnesses().length > 0', replacement: 'false' }],
-    foundBy: scenario('other-cluster', 'storeOfStagingWhileCutOff'),
-  },
-  'blank-stores-confirm-rename': {
-    rule: 'with emptyNodesWait, a new cluster does not take over the store of another',
-    edits: [{ file: MEMBERSHIP, find: 'mayRename && ', replacement: '' }],
-    foundBy: scenario('other-cluster', 'storeOfStagingInNewCluster'),
-  },
-  'former-names-forgotten': {
-    rule: 'a snapshot from before a rename belongs to the cluster',
-    edits: [{ file: IDENTITY, find: 'renamed.formerNames.includes(outdatedStore.name)', replacement: 'false' }],
-    foundBy: scenario('same-cluster', 'snapshotFromBeforeRename'),
-  },
-  'common-history-ignored': {
-    rule: 'stores without a cluster id or former names recognize each other by their history',
-    edits: [{ file: IDENTITY, find: 'other.storeIds.includes(id)', replacement: 'false' }],
-    foundBy: scenario('same-cluster', 'halfRenamedWithoutId'),
+  'any-store-adopted': {
+    rule: "a store opens only under its own cluster's name",
+    edits: [{ file: `${NODE}/layout/former-cluster.ts`, find: 'owner !== adoptFrom', replacement: '!adoptFrom' }],
+    foundBy: scenario('other-cluster', 'storeOfStaging'),
   },
   'old-cluster-gets-new-defaults': {
     rule: 'a cluster whose stores predate the current defaults keeps the placement of `default`',

@@ -8,13 +8,9 @@ import {
   type TestCluster,
   withOldDefaults,
 } from '@meridian/server/node/cluster.testing';
-import { leaveFormerCluster } from '@meridian/server/node/layout/layout';
 import type { Member } from '../cluster/member.ts';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
-import { SeededRandom } from '../ports/seeded-random.ts';
 import type { SimulatedServer } from '../ports/simulated-database.ts';
-import { SimulatedStore } from '../ports/simulated-store.ts';
-import { ProcessClock } from '../ports/virtual-time.ts';
 import { acceptLoss } from './losses.testing.ts';
 import { createLocks, LOCKS, until } from './staging.testing.ts';
 
@@ -165,17 +161,11 @@ export function fencedDiskIsOpenedAsCopy(): Promise<void> {
       cluster.crash('eu-1');
     }
     simulated.layout = { ...layoutOf({ us: 1 }), cluster: 'copy' };
-    cluster.crash('us-1');
-    const { name, storeName } = cluster.member('us-1');
-    const clock = new ProcessClock(cluster.time, 0);
-    const store = new SimulatedStore({ disk: original, storeName, clock, random: new SeededRandom(1) });
-    await leaveFormerCluster(store, name, simulated.layout);
-    await store.close();
+    simulated.adoptStore = file.cluster;
     await restart(cluster, ['us-1']);
     deepStrictEqual(await cluster.get('us-1', 'cart', { in: 'near' }), ['full']);
     simulated.layout = file;
-    await restart(cluster, ['us-1', 'eu-1']);
-    deepStrictEqual(await stateOf(cluster, 'us-1'), 'other-cluster');
+    await rejects(restart(cluster, ['us-1']), /cannot rejoin/);
   });
 }
 

@@ -8,7 +8,7 @@ import {
   type TestCluster,
   THREE_REGIONS,
 } from '../../../packages/server/src/node/cluster.testing.ts';
-import { ensureRejects, healthOf, onBothEngines, rename, restartOn, stopAll, withData } from './mistakes.testing.ts';
+import { ensureRejects, healthOf, onBothEngines, restartOn, stopAll, withData } from './mistakes.testing.ts';
 
 function guarded({ simulated }: TestCluster): void {
   simulated.emptyNodesWaitFromMs = 0;
@@ -98,17 +98,6 @@ export function startAloneHoldsForOneDisk(): Promise<void> {
   }, guarded);
 }
 
-export function renamedNodeStartsAlone(): Promise<void> {
-  return withData(THREE_REGIONS, async (cluster) => {
-    stopAll(cluster);
-    rename(cluster, 'shop');
-    await cluster.start('eu-1');
-    await startAlone(cluster);
-    deepStrictEqual(await cluster.get('eu-1', 'kept'), ['real']);
-    for (const node of ['us-1', 'ap-1']) await cluster.start(node);
-  });
-}
-
 /** The replaced `default` is first purged already, and then still restorable. The restart gives the store a second id. */
 export async function earlyWritesAreCarriedOver(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
@@ -156,29 +145,4 @@ export function earlyWritesWaitForQuota(): Promise<void> {
     ok(![...cluster.disk('eu-1').durableKeys()].some((key) => key.startsWith('default.1')));
   };
   return withData(THREE_REGIONS, play, ({ simulated }) => Object.assign(simulated, { dropRetentionMs: 0 }));
-}
-
-export function onlySurvivorIsRenamedOnRequest(): Promise<void> {
-  return onBothEngines(async (cluster) => {
-    stopAll(cluster);
-    rename(cluster, 'shop');
-    for (const store of ['us-1', 'ap-1']) await restartOn(cluster, store);
-    await restart(cluster);
-    await cluster.settle();
-    match((await healthOf(cluster, 'eu-1')).problems.join(), /layout start-alone/);
-    equal((await startAlone(cluster)).wasWaiting, true);
-    await cluster.settle();
-    await cluster.node('eu-1').service.layout.acceptLoss(optionsOf());
-  }, guarded);
-}
-
-export async function renameWithDataNeedsNoCommand(): Promise<void> {
-  const play = async (cluster: TestCluster): Promise<void> => {
-    stopAll(cluster);
-    rename(cluster, 'shop');
-    await cluster.startAll();
-    await cluster.settle();
-    for (const { disk } of cluster.simulated.members) equal(disk.durableNote('cluster'), 'shop');
-  };
-  for (const regions of [{ us: 1 }, { us: { sharing: 2 } }, THREE_REGIONS]) await withData(regions, play, guarded);
 }

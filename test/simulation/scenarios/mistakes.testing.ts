@@ -85,7 +85,8 @@ export function stopAll(cluster: TestCluster): void {
   for (const { name } of cluster.simulated.members) cluster.crash(name);
 }
 
-/** Changes the cluster's name in the file of the nodes that start later. */
+/** Changes the cluster's name in the file of the nodes that start later, and lets them adopt stores with the old name. */
 export function rename({ simulated }: TestCluster, cluster: string): void {
+  simulated.adoptStore = simulated.layout.cluster;
   simulated.layout = { ...simulated.layout, cluster };
 }

@@ -3,7 +3,6 @@
 
 import { deepStrictEqual, match, notStrictEqual, rejects } from 'node:assert';
 import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
-import { CLUSTER_ENTRY } from '@meridian/server/node/cluster/membership';
 import {
   codeOf,
   optionsOf,
@@ -162,7 +161,7 @@ export function onlyOneFileLeavesStoreOut(): Promise<void> {
 /** The copy has only a part of the keys, as its operator expects. */
 export function copyOfOneStoreIsOpened(): Promise<void> {
   return onBothEngines({ us: 3 }, { us: 2 }, async (clients, cluster, file) => {
-    await cluster.member('us-1').process?.store.setMetadataEntry(CLUSTER_ENTRY, file.cluster);
+    cluster.simulated.adoptStore = file.cluster;
     await restartAll(cluster, { ...without(file, 'us-2', 'us-3'), cluster: 'copy' });
     await expectProblems(cluster, /^$/);
     const values = await Promise.all(KEYS.map((key) => clients.get('us-1', key)));

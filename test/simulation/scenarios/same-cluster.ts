@@ -63,6 +63,7 @@ export function renamedWhileStoreIsDown(): Promise<void> {
     await restartOn(cluster, 'eu-1');
     await cluster.settle();
     ok(cluster.node('eu-1').isBootstrapped);
+    cluster.simulated.adoptStore = 'test';
     await cluster.start('af-1');
   });
 }
@@ -71,16 +72,8 @@ export function snapshotFromBeforeRename(): Promise<void> {
   return withData(THREE_REGIONS, async (cluster) => {
     const snapshot = cluster.disk('eu-1').copy();
     for (const name of ['shop', 'store']) await renameAll(cluster, name);
+    cluster.simulated.adoptStore = 'test';
     await restartOn(cluster, 'eu-1', snapshot);
-  });
-}
-
-/** Releases before 0.9.0 overwrote a store's cluster name at each start. Here, only one store has started since a rename. */
-export function halfRenamedWithoutId(): Promise<void> {
-  return onBothEngines(async (cluster) => {
-    await foundWithoutId(cluster);
-    await cluster.member('us-1').process?.store.setMetadataEntry('cluster', 'shop');
-    await renameAll(cluster, 'shop');
   });
 }
 
@@ -154,6 +147,7 @@ export function newNodesStartApart(): Promise<void> {
       await cluster.put(node, node, 'early');
       cluster.crash(node);
     }
+    cluster.simulated.adoptStore = 'tset';
     await cluster.startAll();
     for (const node of nodes) {
       ok(idAt(cluster, node) && idAt(cluster, node) === idAt(cluster, 'us-1'));

@@ -24,10 +24,7 @@ export interface NodeFacts {
    * Only one node of each pair dials, and that node may still resolve this node's name to an old address.
    */
   readonly isAwaitingPeers: boolean;
-  /**
-   * The node's store belongs to a different cluster than its peers' stores, or has another cluster name
-   * recorded and no peer has confirmed a rename.
-   */
+  /** The node's store belongs to a different cluster than its peers' stores. */
   readonly isOfOtherCluster: boolean;
   /** The node has been removed from the layout. */
   readonly hasLeft: boolean;
@@ -117,8 +114,7 @@ const RULES = {
     forbids: ['read', 'write', 'vote'],
     isReady: false,
     subject: 'node',
-    reason:
-      'it has the store of another cluster{}; restart it with its own store or an empty one; only if you have renamed the cluster, start a second node with data, or run: meridian layout start-alone',
+    reason: 'it has the store of another cluster{}; restart it with its own store or an empty one',
   },
   // Voting need not be forbidden, because the node is not a replica of any key.
   left: {

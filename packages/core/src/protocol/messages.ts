@@ -15,7 +15,6 @@ import {
   wholeNumber,
   withOptionalFields,
 } from '../base/shape.ts';
-import { FORMER_NAMES_MAX } from '../cluster/cluster-identity.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import { allCalls, type Call } from './calls.ts';
 import {
@@ -244,7 +243,8 @@ const cancel = tuple({ kind: exactValue(CANCEL) }, { id: wholeNumber });
 const echo = tuple({ kind: exactValue(ECHO) }, { isReturning: flag }, { padding: bytes });
 export const ECHO_FIELD = echo.field;
 
-export const ORIGIN_IDS_MAX = 256;
+const ORIGIN_IDS_MAX = 256;
+const FORMER_NAMES_MAX = 32;
 /**
  * Identifies the cluster that the sender's store belongs to (`StoreOrigin`), so that stores of different clusters do
  * not replicate to each other. It precedes the hello, and is sent again when it changes. Despite its name, it is
@@ -252,13 +252,13 @@ export const ORIGIN_IDS_MAX = 256;
  */
 const origin = tuple(
   { kind: exactValue(ORIGIN) },
-  // The cluster's id, name and former names.
+  // The cluster's id and name.
   { id: nullable(text(64)) },
   { name: text(255) },
+  // The next two fields are unused: nodes send no names, and `false`.
   { formerNames: list(text(255), FORMER_NAMES_MAX) },
-  // Whether the store has never been part of a cluster.
   { isBlank: flag },
-  // The store's own id, and the ids of the stores from which it has replicated.
+  // The first is the store's own id. Nodes send no others.
   { storeIds: list(storeId, ORIGIN_IDS_MAX) },
   // Asks the receiver to send its own ORIGIN message.
   { wantsReply: flag },

@@ -54,6 +54,12 @@ export const SETTINGS = {
     placeholder: 'NAME',
     description: 'The name of this node in the cluster file. Not needed if the file has only one',
   },
+  adoptStore: {
+    scope: 'node',
+    kind: name,
+    placeholder: 'OLD-NAME',
+    description: 'Lets the node take over a store of the cluster with this name, after a rename or to read a copy',
+  },
   wanLab: {
     scope: 'node',
     kind: flag(),

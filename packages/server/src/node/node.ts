@@ -10,7 +10,7 @@ import type { Demand } from './kv/demand.ts';
 import type { BackgroundTask } from './runtime/background-task.ts';
 import { Job } from './runtime/job.ts';
 import { PING_MS } from './runtime/limits.ts';
-import { inBackground, sleep } from './runtime/timing.ts';
+import { inBackground } from './runtime/timing.ts';
 import type { JobStatus } from './service/jobs.ts';
 import type { VotingOption } from './service/layout.ts';
 import type { RequestOptions } from './service/request.ts';
@@ -59,7 +59,7 @@ export class MeridianNode {
   async start(): Promise<void> {
     const { store, clock } = this.#options;
     const { context, layout, purge, peerMessages } = this.#components;
-    const { catalog, lifecycle, membership } = context;
+    const { catalog, lifecycle } = context;
     catalog.listen({
       onLayoutChange: (running) => peerMessages.onPeersChange(layout.switchToPhase(running)),
       onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
@@ -75,26 +75,9 @@ export class MeridianNode {
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
-    membership.start(() => this.#finishStartWithRetries());
     if (store.shared) await rejectEmptyDatabase(context, this.#clusterGate);
-    // An unconfirmed store may belong to another cluster. Until a peer confirms that it belongs to this one, the node
-    // only listens for peers: nothing may write to the store, back it up or clean it.
-    if (membership.isUnconfirmed) await this.#clusterGate.listen();
-    else await this.#finishStart();
+    await this.#finishStart();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
-  }
-
-  /** Finishes the start once a peer has confirmed the store. No caller could handle a failure, so it retries. */
-  async #finishStartWithRetries(): Promise<void> {
-    const { clock, lifecycle, log } = this.#components.context;
-    while (!lifecycle.isStarted && !lifecycle.isStopping)
-      await this.#finishStart().catch((error: unknown) => {
-        log.error(
-          { event: 'node.start_failed', reason: (error as Error).message },
-          'the node failed to finish starting; retrying',
-        );
-        return sleep(clock, PING_MS);
-      });
   }
 
   async #finishStart(): Promise<void> {
@@ -172,7 +155,7 @@ export class MeridianNode {
     this.#cancelTick();
     await context.links.close();
     // A failure is harmless: the next start recomputes the digests by scanning the store.
-    if (!context.membership.isUnconfirmed) await context.storeChunks.saveDigests().catch(() => undefined);
+    await context.storeChunks.saveDigests().catch(() => undefined);
     await this.#options.store.close();
   }
 

@@ -24,7 +24,7 @@ import { linkName } from '../config/measured-regions.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import type { MetricsSummary } from '../http/routes/metrics.ts';
 import { createHttpServer } from '../http/server.ts';
-import { leaveFormerCluster } from '../node/layout/layout.ts';
+import { ensureStoreOfCluster } from '../node/layout/layout.ts';
 import { MeridianNode } from '../node/node.ts';
 import type { AlertMetrics } from '../observability/alerts/metric-samples.ts';
 import { cacheReadsIn, History } from '../observability/history/history.ts';
@@ -176,7 +176,7 @@ export async function assembleNode(options: NodeStart) {
   const storeDependencies = {
     ...system,
     onReplaced: options.onReplaced,
-    databaseUser: buildDatabaseUser(clusterFile, nodeEntry, secrets),
+    databaseUser: buildDatabaseUser(clusterFile, nodeEntry, secrets, settings.adoptStore),
   };
   const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutFromClusterFile(clusterFile), xxh3Hashes.text);
@@ -195,7 +195,10 @@ export async function assembleNode(options: NodeStart) {
     settings,
     storeDependencies,
   );
-  await leaveFormerCluster(store, node, placement.layout);
+  await ensureStoreOfCluster(store, placement.layout, settings.adoptStore).catch(async (error: unknown) => {
+    await endsWithin(CLOSE_MS_MAX, store.close(), systemClock).catch(() => undefined);
+    throw error;
+  });
   const metrics = new Metrics({ node, region });
   const alerts = openAlerts(clusterFile, { node, region }, system);
   const jwtVerifier = await openJwtVerifier(clusterFile.access?.issuers, system);

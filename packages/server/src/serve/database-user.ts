@@ -14,6 +14,7 @@ export function buildDatabaseUser(
   file: ClusterFile,
   node: ClusterNode,
   secrets: readonly [Uint8Array, ...Uint8Array[]],
+  adoptFrom: string | undefined,
 ): DatabaseUser {
   const nodesOfSameStore = file.regions
     .flatMap(({ nodes }) => nodes)
@@ -23,7 +24,10 @@ export function buildDatabaseUser(
     node: node.name,
     fingerprint: fingerprintOf(node, secrets[0]),
     clusterFingerprints: nodesOfSameStore.flatMap((one) => secrets.map((secret) => fingerprintOf(one, secret))),
-    isOwnClusterRecorded: (metadata) => metadata.get(CLUSTER_ENTRY) === file.cluster,
+    takesOver: (metadata) => {
+      const owner = metadata.get(CLUSTER_ENTRY);
+      return owner === undefined || (owner === adoptFrom && owner !== file.cluster);
+    },
   };
 }
 

@@ -91,8 +91,8 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const inspection = new ServerSetupMonitor(reads, settings.schema, clock);
   // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
-  // Fail if another cluster is using the store, unless the store's metadata (`notes`) says that it is this cluster's.
-  if (!user?.isOwnClusterRecorded(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
+  // A store that another cluster is using must not be taken over.
+  if (user?.takesOver(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
   await inspection.runIfDue();
   let closing: Promise<void> | undefined;

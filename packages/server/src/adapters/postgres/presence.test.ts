@@ -11,7 +11,7 @@ const STAGING = {
   node: 'us-1',
   fingerprint: 'own',
   clusterFingerprints: ['own'],
-  isOwnClusterRecorded: () => false,
+  takesOver: () => true,
 };
 const ROW = { cluster: 'shop', node: 'us-1', fingerprint: 'other', database: '7 db:5432/kv meridian', atMs: NOW_MS };
 

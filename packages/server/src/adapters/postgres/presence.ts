@@ -37,8 +37,8 @@ export interface DatabaseUser {
   readonly fingerprint: string;
   /** The fingerprints of all nodes of this store in the node's cluster file. */
   readonly clusterFingerprints: readonly string[];
-  /** Whether a store with these metadata entries has recorded the node's cluster name. If so, no other cluster can lock the node out. */
-  isOwnClusterRecorded(metadataEntries: ReadonlyMap<string, string>): boolean;
+  /** Whether the node would give its cluster's name to a store with these metadata entries. */
+  takesOver(metadataEntries: ReadonlyMap<string, string>): boolean;
 }
 
 /** The content of a presence row. */

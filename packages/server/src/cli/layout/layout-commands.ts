@@ -120,7 +120,7 @@ export function addLayoutCommands(root: Command, dependencies: Dependencies): vo
   command(
     'start-alone',
     'let the first node of a new cluster serve alone',
-    'Lets a node of a new or renamed cluster serve before it reaches a peer. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
+    'Lets a node of a new cluster serve before it reaches a peer. If an empty node belongs to a cluster that has data, repair its network instead: alone, it reports existing keys as missing.',
   )
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText('after', formatExamples('meridian layout start-alone --endpoint http://127.0.0.1:8001'))

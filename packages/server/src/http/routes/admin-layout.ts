@@ -132,7 +132,7 @@ function startWithoutPeersRoute(app: App, http: HttpContext): void {
       operationId: 'startAlone',
       summary: 'Let this node serve before it has contacted a peer',
       description:
-        'For the first node of a new or renamed cluster. Applies only to the current disk of this node, not to a replacement.',
+        'For the first node of a new cluster. Applies only to the current disk of this node, not to a replacement.',
       querystring: NoQuery,
       headers: OptionsHeaders,
       body: strictModel('LoneStartRequest', { action: stringEnum(['alone']) }),

@@ -8,19 +8,14 @@ import { ClusterGate } from './cluster-gate.ts';
 
 const PEER = 'eu-1' as NodeName;
 
-it.each([
-  ['before the verdict', false, 1],
-  ['only after the verdict if its store has another cluster name', true, 0],
-])('a node is notified of a new connection once, and %s', async (_name, hasNameMismatch, timesBeforeVerdict) => {
+it('a node is notified of a new connection once, before the verdict', async () => {
   const [start, onUp] = [vi.fn(), vi.fn()];
   const gate = new ClusterGate(stub({ start, isUp: () => true, send: () => true }));
-  gate.setMembership(
-    stub({ hasNameMismatch, origin: {}, update: () => false, recordPeerOrigin: () => {}, verdictOn: () => 'same' }),
-  );
+  gate.setMembership(stub({ origin: {}, update: () => false, recordPeerOrigin: () => {}, verdictOn: () => 'same' }));
   await gate.start(stub({ onUp }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
   wire.onUp(PEER, PROTOCOL_VERSION);
-  expect(onUp).toHaveBeenCalledTimes(timesBeforeVerdict);
+  expect(onUp).toHaveBeenCalledTimes(1);
   wire.onMessage(PEER, [ORIGIN, null, 'shop', [], false, [], false]);
   expect(onUp.mock.calls).toEqual([[PEER, PROTOCOL_VERSION]]);
 });
@@ -30,14 +25,13 @@ const origin = (wantsReply = false) => stub<Message>([ORIGIN, null, 'shop', [], 
 const heartbeat = (kind: number = PING) => [kind, 0, 'eu.2', 0, true, [['ap.1', 1]], 0, false] as unknown as Message;
 
 /** A gate with one connection. The peer gets the `verdict` once its origin is known. */
-function connect({ verdict = 'same', isStarted = true, hasNameMismatch = false } = {}) {
+function connect({ verdict = 'same', isStarted = true } = {}) {
   const [start, send, isUp] = [vi.fn(), vi.fn().mockReturnValue(true), vi.fn(() => true)];
   const [recordPeerOrigin, onRejected, update] = [vi.fn(), vi.fn(), vi.fn(() => false)];
   const node = { onUp: vi.fn(), onDown: vi.fn(), onMessage: vi.fn(), onPartialMessage: vi.fn(), onRejected: vi.fn() };
   const gate = new ClusterGate(stub({ start, isUp, send }));
   gate.setMembership(
     stub({
-      hasNameMismatch,
       origin: {},
       update,
       recordPeerOrigin,
@@ -116,10 +110,4 @@ it.each([true, false])('reports a rejected connection once, whether or not the n
   const { wire, node, onRejected } = connect({ isStarted });
   wire.onRejected?.(PEER, undefined);
   expect([node.onRejected.mock.calls.length, onRejected.mock.calls.length]).toEqual(isStarted ? [1, 0] : [0, 1]);
-});
-
-it('a store with another cluster name judges no peer by its ping', () => {
-  const { meet, receive } = connect({ hasNameMismatch: true });
-  receive(heartbeat());
-  expect(meet).not.toHaveBeenCalled();
 });

@@ -1,9 +1,8 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
-import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
-import type { Membership } from './membership.ts';
+import type { Membership, StoreOrigin } from './membership.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
 
 /**
@@ -34,7 +33,7 @@ interface EarlyReport {
  * and drops all messages from a peer whose store belongs to another cluster.
  *
  * Each connection starts with an ORIGIN message in both directions. A store's *origin* is the id and name of its
- * cluster, and the store ids that it knows. `Membership` compares the origins and gives a *verdict*: the peer is
+ * cluster, and its own id. `Membership` compares the origins and gives a *verdict*: the peer is
  * *admitted* if its cluster is the `same`. Until then, the peer's messages are buffered. So a node may send without
  * waiting for the verdict, and the check adds no round trip.
  */
@@ -110,9 +109,7 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #onUp(node: NodeName, version: number): void {
-    // Normally the node may send at once. But if its store and its cluster file name different clusters, it may have
-    // the wrong store, and sends only its origin until the verdict.
-    const isUp = this.#handler !== undefined && !this.#membership.hasNameMismatch;
+    const isUp = this.#handler !== undefined;
     this.#versions.set(node, version);
     this.#unadmitted.set(node, { bufferedMessages: [], isUp });
     this.#sendOrigin(node, false);
@@ -121,12 +118,10 @@ export class ClusterGate extends WrappedTransport {
 
   #onMessage(from: NodeName, message: Message): void {
     if (message[KIND] === ORIGIN) {
-      // A store `isBlank` if it has never joined a cluster. The first of `storeIds` is the peer's own.
-      const [, id, name, formerNames, isBlank, storeIds, wantsReply] = message;
-      if (!this.#handler && !this.earlyReports.has(from))
-        this.earlyReports.set(from, { storeId: storeIds[0], reachesStore: true });
+      const [, id, name, , , [storeId], wantsReply] = message;
+      if (!this.#handler && !this.earlyReports.has(from)) this.earlyReports.set(from, { storeId, reachesStore: true });
       if (wantsReply) this.#sendOrigin(from, false);
-      this.#onOrigin(from, { id, name, formerNames, isBlank, storeIds });
+      this.#onOrigin(from, { id, name, storeId });
       return;
     }
     const unadmitted = this.#unadmitted.size === 0 ? undefined : this.#unadmitted.get(from);
@@ -175,7 +170,7 @@ export class ClusterGate extends WrappedTransport {
   }
 
   #sendOrigin(node: NodeName, wantsReply: boolean): void {
-    const { id, name, formerNames, isBlank, storeIds } = this.#membership.origin;
-    this.inner.send(node, [ORIGIN, id, name, formerNames, isBlank, storeIds, wantsReply]);
+    const { id, name, storeId } = this.#membership.origin;
+    this.inner.send(node, [ORIGIN, id, name, [], false, storeId ? [storeId] : [], wantsReply]);
   }
 }

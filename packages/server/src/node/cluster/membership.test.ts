@@ -1,41 +1,35 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { StoreOrigin } from '@meridian/core/cluster/cluster-identity';
 import { describe, expect, it, vi } from 'vitest';
 import { CLUSTER_ID_METADATA as ID } from '../../ports/store.ts';
 import { recordedLog } from '../recorded-log.testing.ts';
-import { manualClock, stub } from '../store/context.testing.ts';
-import { Membership } from './membership.ts';
+import { stub } from '../store/context.testing.ts';
+import { Membership, type StoreOrigin } from './membership.ts';
 
-const FORMER = 'former-cluster-names';
-const BLANK = { id: null, isBlank: true };
+const BLANK = { id: null };
 const FOREIGN = { id: 'two' };
 const DEFAULTS = {
   metadata: { [ID]: 'one', cluster: 'shop' } as Record<string, string>,
   others: ['a', 'b', 'c'],
   sharing: [] as string[],
-  layout: {} as { clusterId?: string; latest?: object },
+  layout: {} as { clusterId?: string },
   retired: '',
-  isNew: false,
   isShared: false,
-  blanksConfirmRename: false,
 };
 type Setup = Partial<typeof DEFAULTS>;
-const NEW: Setup = { metadata: {}, isNew: true };
-const MISNAMED: Setup = { metadata: { [ID]: 'one', cluster: 'old' } };
 
 /** A started node whose cluster file has the name `shop`. Each of the `others` has its own store. */
 function start(setup: Setup = {}) {
-  const { others, sharing, retired, isNew, isShared, blanksConfirmRename, ...rest } = { ...DEFAULTS, ...setup };
-  const [metadata, clock, log] = [{ ...rest.metadata }, manualClock(), recordedLog()];
+  const { others, sharing, retired, isShared, ...rest } = { ...DEFAULTS, ...setup };
+  const [metadata, log] = [{ ...rest.metadata }, recordedLog()];
   const layout = { ...rest.layout, isRetiredAndAway: (name: string) => name === retired };
-  const [refresh, onConfirmed, record] = [vi.fn(async () => {}), vi.fn(async () => {}), vi.fn()];
+  const [refresh, record] = [vi.fn(async () => {}), vi.fn()];
   const update = vi.fn().mockImplementation(async (_keys, plan) => {
     Object.assign(metadata, Object.fromEntries(plan().metadataEntries));
   });
-  const store = { id: 'us.1', positions: new Map(), metadataEntry: (name: string) => metadata[name], update };
+  const store = { id: 'us.1', metadataEntry: (name: string) => metadata[name], update };
   const membership = new Membership(
     stub({
-      nameInFile: 'shop',
+      name: 'shop',
       store: isShared ? { ...store, shared: { refresh } } : store,
       peers: {
         get: (node) => (others.includes(node) ? { node } : undefined),
@@ -43,136 +37,38 @@ function start(setup: Setup = {}) {
         nodesSharingOwnStore: () => sharing.map((node) => ({ node, storeName: 'us' })),
       },
       rejections: { record },
-      isNeverBootstrapped: () => isNew,
       layout,
-      blanksConfirmRename,
-      clock,
       log,
     }),
   );
-  membership.start(onConfirmed);
   const meet = (node: string, origin: object = {}) => {
-    const usual = { id: 'one', name: 'shop', formerNames: [], isBlank: false, storeIds: [`${node}.1`] };
+    const usual = { id: 'one', name: 'shop', storeId: `${node}.1` };
     membership.recordPeerOrigin(node as NodeName, stub<StoreOrigin>({ ...usual, ...origin }));
     membership.update();
   };
   const tick = async () => void (await Promise.resolve(membership.update()));
   const verdict = (node: string) => membership.verdictOn(node as NodeName);
-  return { membership, metadata, layout, clock, log, refresh, onConfirmed, record, update, meet, tick, verdict };
+  return { membership, metadata, layout, log, refresh, record, update, meet, tick, verdict };
 }
 
-describe('a store that has never joined a cluster', () => {
-  it.each<[string, Setup, boolean]>([
-    ['has nothing', {}, true],
-    ['has a cluster id', { metadata: { [ID]: 'one' } }, false],
-    ['knows a layout', { layout: { latest: {} } }, false],
-    ['has bootstrapped', { isNew: false }, false],
-  ])('fits any cluster only if it is blank: it %s', (_name, setup, isBlank) => {
-    expect(start({ ...NEW, ...setup }).membership.origin.isBlank).toBe(isBlank);
-  });
-
-  it('takes the name in the cluster file, whatever it has stored', () => {
-    expect(start({ ...NEW, metadata: { cluster: 'typo' } }).membership.origin.name).toBe('shop');
-  });
-
-  it('stays blank until it meets a store that is not', () => {
-    const { membership, meet } = start(NEW);
-    meet('a', BLANK);
-    expect(membership.origin.isBlank).toBe(true);
-    meet('b', { id: null });
-    expect(membership.origin.isBlank).toBe(false);
-  });
-
-  it('adopts a cluster that contradicts the cluster file only once two stores agree', () => {
-    const { membership, meet, verdict } = start(NEW);
-    meet('a', { name: 'old' });
-    expect([membership.id, verdict('a')]).toEqual([null, undefined]);
-    meet('b', { name: 'old' });
-    expect([membership.id, verdict('a'), verdict('c')]).toEqual(['one', 'same', undefined]);
-  });
-
-  it('rejects an earlier peer once it has adopted another cluster', () => {
-    const { meet, verdict } = start(NEW);
-    meet('a', { ...FOREIGN, name: 'old' });
-    meet('b');
-    expect([verdict('a'), verdict('b')]).toEqual(['other', 'same']);
-  });
+it('a store without a cluster id takes that of its first peer, and then rejects other ids', () => {
+  const { membership, meet, verdict } = start({ metadata: {} });
+  meet('a');
+  meet('b', FOREIGN);
+  expect([membership.id, verdict('a'), verdict('b'), verdict('c')]).toEqual(['one', 'same', 'other', undefined]);
 });
 
-describe('a store with another name than the cluster file', () => {
-  it.each<[string, Setup, boolean]>([
-    ['other stores', {}, true],
-    ['only another node of its store', { others: [], sharing: ['twin'] }, true],
-    ['only a retired store', { others: ['a'], retired: 'a' }, false],
-    ['no peers', { others: [] }, false],
-  ])('waits for confirmation if a peer can give it: there are %s', (_name, setup, isBarred) => {
-    const { membership, log } = start({ ...MISNAMED, ...setup });
-    expect(membership.mustRejectRequests).toBe(isBarred);
-    expect(log.lines).toMatchObject([{ event: 'cluster.name_mismatch' }]);
-  });
+it('records why its peers do not connect, and ignores unknown nodes', () => {
+  const { membership, record } = start();
+  for (const node of ['a', 'unknown']) membership.onRejected(node as NodeName, undefined);
+  expect(record.mock.calls).toEqual([[{ node: 'a' }, undefined]]);
+});
 
-  it('is the only kind that waits or warns', async () => {
-    const { membership, log, onConfirmed } = start();
-    expect([membership.mustRejectRequests, log.lines]).toEqual([false, []]);
-    await membership.confirm();
-    expect(onConfirmed).not.toHaveBeenCalled();
-  });
-
-  it('serves after one store has confirmed it, and takes the new name after all have', async () => {
-    const { membership, metadata, onConfirmed, meet, tick } = start(MISNAMED);
-    meet('a', { name: 'old' });
-    expect([membership.isUnconfirmed, membership.mustRejectRequests]).toEqual([false, true]);
-    await tick();
-    meet('b', { name: 'old' });
-    expect([membership.mustRejectRequests, metadata.cluster]).toEqual([false, 'old']);
-    meet('c', { name: 'old' });
-    expect(metadata).toEqual({ [ID]: 'one', cluster: 'shop', [FORMER]: 'old' });
-    expect(onConfirmed).toHaveBeenCalledOnce();
-  });
-
-  it.each([false, true])('is renamed by blank stores only if that is allowed: %s', (blanksConfirmRename) => {
-    const { membership, meet } = start({ ...MISNAMED, others: ['a'], blanksConfirmRename });
-    meet('a', BLANK);
-    expect([!membership.hasNameMismatch, !membership.isUnconfirmed]).toEqual([
-      blanksConfirmRename,
-      blanksConfirmRename,
-    ]);
-  });
-
-  it('is not confirmed by a node that shares it, if there are other stores', () => {
-    const { membership, meet } = start({ ...MISNAMED, sharing: ['twin'] });
-    meet('twin', { name: 'old' });
-    expect(membership.isUnconfirmed).toBe(true);
-  });
-
-  it('is not confirmed while a store of the named cluster contradicts it', () => {
-    const { membership, meet } = start(MISNAMED);
-    meet('a', FOREIGN);
-    meet('b', { name: 'old' });
-    expect([membership.isUnconfirmed, membership.describeClusterMismatch()]).toEqual([
-      true,
-      'old [one], not shop [two]',
-    ]);
-  });
-
-  it('is not written to before it is confirmed', async () => {
-    const { update, tick } = start({ metadata: { cluster: 'old' }, layout: { clusterId: 'one' } });
-    await tick();
-    expect(update).not.toHaveBeenCalled();
-  });
-
-  it('does not undo a rename by another node of the store', () => {
-    const { metadata, meet } = start(MISNAMED);
-    Object.assign(metadata, { cluster: 'shop', [FORMER]: 'old' });
-    meet('a', { name: 'old' });
-    expect(metadata.cluster).toBe('shop');
-  });
-
-  it('reports why its peers do not connect, and ignores unknown nodes', () => {
-    const { membership, record } = start(MISNAMED);
-    for (const node of ['a', 'unknown']) membership.onRejected(node as NodeName, undefined);
-    expect(record.mock.calls).toEqual([[{ node: 'a' }, undefined]]);
-  });
+it('a retired store is not awaited', () => {
+  const { membership, meet } = start({ others: ['a', 'b'], retired: 'b' });
+  expect(membership.isUnanimous).toBe(false);
+  meet('a');
+  expect(membership.isUnanimous).toBe(true);
 });
 
 describe('a peer of another cluster', () => {
@@ -185,7 +81,7 @@ describe('a peer of another cluster', () => {
   ])('stops this node only if this store is probably the wrong one: %s', (_name, origins, isBarred) => {
     const { membership, meet } = start({ others: ['0', '1', '2', '3'] });
     for (const [at, origin] of origins.entries()) meet(String(at), origin);
-    expect([membership.mustRejectRequests, membership.problems().length === 0]).toEqual([isBarred, isBarred]);
+    expect([membership.isOutvoted, membership.problems().length === 0]).toEqual([isBarred, isBarred]);
   });
 
   it('is logged once', () => {
@@ -209,8 +105,8 @@ describe('the stored identity', () => {
   });
 
   it('is neither written nor announced again if it has not changed', () => {
-    const { membership, update } = start({ metadata: { ...DEFAULTS.metadata, [FORMER]: 'old' } });
-    expect([membership.update(), membership.update(), update.mock.calls]).toEqual([true, false, []]);
+    const { membership, update } = start();
+    expect([membership.update(), membership.update(), update.mock.calls]).toEqual([false, false, []]);
   });
 
   it('is saved by one write at a time, which is retried after a failure', async () => {
@@ -230,43 +126,7 @@ describe('a shared database', () => {
     ['a', 'a.1', 0],
   ])('is queried only if a node that shares it has another id: %s has %s', (node, id, queries) => {
     const { refresh, meet } = start({ isShared: true, sharing: ['twin'] });
-    meet(node, { storeIds: [id] });
+    meet(node, { storeId: id });
     expect(refresh).toHaveBeenCalledTimes(queries);
-  });
-
-  it.each<[string, Setup]>([
-    ['the store is embedded', { isShared: false }],
-    ['the store is blank', NEW],
-    ['it is a former name', { metadata: { ...DEFAULTS.metadata, [FORMER]: 'blog' } }],
-  ])('is not reported for a changed name if %s', async (_name, setup) => {
-    const { membership, metadata, tick } = start({ isShared: true, ...setup });
-    await tick();
-    metadata.cluster = 'blog';
-    await tick();
-    expect([membership.problems(), metadata.cluster]).toEqual([[], 'shop']);
-  });
-
-  it('is not reported for a name that it had before this node stored its own', () => {
-    const { membership, meet } = start({ isShared: true, metadata: { cluster: 'typo' }, isNew: true });
-    meet('a');
-    expect(membership.problems()).toEqual([]);
-  });
-
-  it('is reported for five minutes after another cluster last used it, and logged once', async () => {
-    const { membership, metadata, clock, log, tick } = start({ isShared: true });
-    const counts = [];
-    for (const [nowMs, cluster] of [
-      [0, 'shop'],
-      [1, 'blog'],
-      [1_000, 'blog'],
-      [300_999, 'shop'],
-      [301_000, 'shop'],
-    ] as const) {
-      [clock.nowMs, metadata.cluster] = [nowMs, cluster];
-      await tick();
-      counts.push(membership.problems().length);
-    }
-    expect(counts).toEqual([0, 1, 1, 1, 0]);
-    expect(log.lines).toMatchObject([{ event: 'cluster.database_shared', cluster: 'blog' }]);
   });
 });

@@ -40,10 +40,10 @@ import { StorePhaseRunner } from './rebalance/store-phase-runner.ts';
 import { cancelIfStranding } from './rebalance/stranded-check.ts';
 import { ReturnedStore } from './returned-store.ts';
 
-// These are needed before `buildLayout` can run. `leaveFormerCluster` lets a copy of a store start as a separate
+// These are needed before `buildLayout` can run. `ensureStoreOfCluster` rejects or adopts a store of another
 // cluster. `buildStrandingGuard` makes Paxos acceptors reject a namespace that a running layout change would *strand*:
 // leave without replicas.
-export { leaveFormerCluster } from './former-cluster.ts';
+export { ensureStoreOfCluster } from './former-cluster.ts';
 export { buildStrandingGuard } from './stranded-namespaces.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);

@@ -52,7 +52,6 @@ it.each([
   ['omits the only replica', 1, ONLY_US, ONLY_US.cluster],
   ['omits it, for a store that has recorded no cluster,', 1, ONLY_US, undefined],
   ['omits it, and renames a cluster of several nodes,', 1, layoutOf({ us: 2 }), 'former'],
-  ['opens a copy as a single node', 0, ONLY_US, 'former'],
   ['only adds a store', 0, AFTER, AFTER.cluster],
 ])('a cluster file that %s records %i losses', async (_name, count, file, recorded) => {
   const checks = checksOf(file, recorded);

@@ -11,7 +11,6 @@ import { hasReplicas, type PlacedRegion } from '@meridian/core/cluster/placement
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_PARTITIONS } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -22,17 +21,10 @@ export interface ClusterFileChecks {
   recordStrandedKeys(): Promise<void>;
 }
 
-/**
- * Returns the checks. They do nothing if an operator has opened a copy of one store as a single node under another
- * cluster name, because such a cluster is meant to have only part of the data.
- */
 export function buildClusterFileChecks(context: Dependencies): ClusterFileChecks {
-  const { cluster, regions } = context.placement.layout;
-  const isSingleNode = regions.flatMap(({ nodes }) => nodes).length === 1;
-  const isStandaloneCopy = isSingleNode && (context.store.metadataEntry(CLUSTER_ENTRY) ?? cluster) !== cluster;
   return {
-    rejectStrandingFile: () => (isStandaloneCopy ? undefined : rejectStrandingFile(context)),
-    recordStrandedKeys: () => (isStandaloneCopy ? Promise.resolve() : recordStrandedKeys(context)),
+    rejectStrandingFile: () => rejectStrandingFile(context),
+    recordStrandedKeys: () => recordStrandedKeys(context),
   };
 }
 

@@ -5,14 +5,8 @@ import { startAlone } from './start-alone.ts';
 
 it.each([
   ['with an empty store stops waiting', { state: 'empty-alone' }, {}, ['skipped', true]],
-  ['whose cluster is unconfirmed confirms it', {}, { isUnconfirmed: true }, ['confirmed', true]],
   ['that is running changes nothing', { mayRead: true }, {}, [false]],
-  [
-    'with a store of another cluster stays out',
-    {},
-    { isUnconfirmed: true, isOutvoted: true },
-    [expect.stringContaining('cluster x')],
-  ],
+  ['with a store of another cluster stays out', {}, { isOutvoted: true }, [expect.stringContaining('cluster x')]],
   [
     'that waits for something else says so',
     { readRejectionReason: 'it is fenced' },
@@ -31,9 +25,7 @@ it.each([
     self: { node: 'us-1' },
     emptyStart: { skipWait: starting('skipped') },
     membership: {
-      isUnconfirmed: false,
       ...membership,
-      confirm: starting('confirmed'),
       describeClusterMismatch: () => 'x',
     },
   });

@@ -29,7 +29,7 @@ export interface LayoutService {
    */
   acceptLoss(options: RequestOptions): Promise<AcceptedLoss>;
   /**
-   * A node waits to reach a peer if its store is empty, or the cluster was renamed. This lets it serve without one.
+   * A node waits to reach a peer if its store is empty. This lets it serve without one.
    * @throws LAYOUT_CONFLICT if something else keeps the node from serving, such as peers that reject it
    */
   startAlone(options: RequestOptions): Promise<StartAloneResult>;

@@ -77,7 +77,7 @@ export class LiveFacts implements NodeFacts {
 
   /** This node's store may belong to another cluster, so the node must reject requests. */
   get isOfOtherCluster(): boolean {
-    return this.#from.membership.mustRejectRequests;
+    return this.#from.membership.isOutvoted;
   }
 
   /** The node has been removed from the layout. */
