@@ -3,6 +3,7 @@ import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { ChangingPlacement } from '@meridian/core/cluster/placement/changing-placement';
+import { nodesIn, withFileNodes } from '@meridian/core/cluster/placement/file-nodes';
 import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@meridian/core/cluster/placement/layout';
 import type { Hash64, Partition } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
@@ -27,12 +28,15 @@ export class CurrentPlacement extends PlacementTable {
   change: ChangingPlacement | undefined;
   /** Caches the tables of the old and the new layout, keyed by the JSON of their regions. */
   #tables = new Map<string, PlacementTable>();
+  /** The nodes of the cluster file, updated by the layout changes since the start. */
+  #fileNodes: readonly LayoutNode[];
 
   constructor(clusterFileTable: PlacementTable, hash: Hash64) {
     // The base class needs no rings, because the overrides below delegate to other tables.
     super(clusterFileTable.layout, hash, () => NO_RING);
     this.#hash = hash;
     this.#byName = clusterFileTable;
+    this.#fileNodes = nodesIn(clusterFileTable.layout.regions);
     this.#stableTable = clusterFileTable;
   }
 
@@ -40,7 +44,10 @@ export class CurrentPlacement extends PlacementTable {
    * Adopts an agreed layout. `before` and `after` are the regions of the old and the new layout. `phase` is `stable` if
    * no change is in progress. With `isCancelled`, a change is being rolled back, and `after` is the original layout.
    */
-  adoptLayout({ before, after, phase, isCancelled }: RunningLayout): void {
+  adoptLayout(running: RunningLayout): void {
+    const { phase, isCancelled } = running;
+    const { before, after, fileNodes } = withFileNodes(running, this.#fileNodes);
+    this.#fileNodes = fileNodes;
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
     this.#tables = new Map(
       tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#buildTable(regions)]),

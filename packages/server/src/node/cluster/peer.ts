@@ -29,8 +29,6 @@ export class Peer {
   readonly node: NodeName;
   readonly region: RegionName;
   readonly storeName: StoreName;
-  /** The address of the peer's HTTP API. */
-  readonly http: string;
   isUp = false;
   readonly link: LinkMonitor;
   reportedGrades: ReportedGrades = ALL_HEALTHY;
@@ -167,12 +165,11 @@ export class Peer {
   /** The keys and bytes that the peer's store has received in the current layout change. */
   copied: DataSize = ZERO_SIZE;
 
-  constructor({ name, region, store, http }: LayoutNode, isOtherRegion: boolean) {
+  constructor({ name, region, store }: LayoutNode, isOtherRegion: boolean) {
     this.link = new LinkMonitor(isOtherRegion);
     this.node = name;
     this.region = region;
     this.storeName = store;
-    this.http = http;
   }
 }
 

@@ -76,7 +76,8 @@ export class LayoutChanges {
   ): Promise<LayoutDefinition> {
     const agreed = await this.#agreement.ensureAgreedLayout(options);
     const { placement, catalog } = this.#context;
-    const before = catalog.layout.latest?.running?.after ?? placement.layout.regions;
+    // The placement also has the nodes that only the cluster file lists, which the change may remove.
+    const before = (catalog.layoutChange?.layouts.at(-1) ?? placement.layout).regions;
     const problem = findRegionProblem(after);
     const retired = catalog.layout.absentRetiredStores().map(({ store }) => store);
     const problems = problem

@@ -1,10 +1,11 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
+import { nodesIn } from '@meridian/core/cluster/placement/file-nodes';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
 import type { LayoutPropagation } from './layout-propagation.ts';
 
-type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'self'>;
+type Dependencies = Pick<NodeContext, 'clock' | 'log' | 'placement' | 'self'>;
 
 /** How long nodes that have left the layout stay connected after the change, so that they can learn that they have left. */
 const LEAVING_MS = 10_000;
@@ -14,6 +15,9 @@ export class LayoutConnections {
   readonly #context: Dependencies;
   readonly #transport: Transport;
   readonly #propagation: LayoutPropagation;
+  readonly #fileNodes: readonly LayoutNode[];
+  /** The nodes of the previous phase. */
+  #nodes: readonly LayoutNode[] = [];
   #leaving: readonly LayoutNode[] = [];
   /** The nodes of the new layout. Set only from the end of a change until the leaving nodes are disconnected. */
   #remainingNodes: readonly LayoutNode[] | undefined;
@@ -23,23 +27,34 @@ export class LayoutConnections {
     this.#context = context;
     this.#transport = transport;
     this.#propagation = propagation;
+    // No agreed layout is loaded yet.
+    this.#fileNodes = nodesIn(context.placement.layout.regions);
   }
 
-  /** Called for each new phase of a change from the layout `before` to the layout `after`. */
+  /** Called for each new phase of a change from the layout `before` to the layout `after`, once the placement has it. */
   follow({ before, after, phase }: RunningLayout): void {
-    const oldNodes = before.flatMap(({ nodes }) => nodes);
-    const newLayoutNodes = after.flatMap(({ nodes }) => nodes);
-    // Keep the addresses (`peer`) that only the old layout has. They belong to nodes that leave, or whose address
-    // changes. The latter may use either address until the change is complete, which is the phase `stable`.
-    const nodesAtOldAddress = oldNodes.filter(
-      ({ name, peer }) => !newLayoutNodes.some((node) => node.name === name && node.peer === peer),
-    );
-    this.#transport.setNodes([...newLayoutNodes, ...nodesAtOldAddress]);
-    this.#remainingNodes = phase === 'stable' ? newLayoutNodes : undefined;
-    this.#leaving = nodesAtOldAddress.filter(({ name }) => !newLayoutNodes.some((node) => node.name === name));
+    const nodes = nodesIn(this.#context.placement.layout.regions);
+    const isGone = ({ name }: LayoutNode): boolean => nodes.every((node) => node.name !== name);
+    this.#leaving = [...this.#nodes, ...nodesIn(before)].filter(isGone);
+    this.#nodes = nodes;
+    // A node whose address changes may use either one until the change is complete, which is the phase `stable`.
+    this.#transport.setNodes(this.#withAllAddresses([...nodes, ...this.#leaving], nodesIn([...after, ...before])));
+    this.#remainingNodes = phase === 'stable' ? this.#withAllAddresses(nodes, nodesIn(after)) : undefined;
     this.#changedAtMs = this.#context.clock.monotonicMs();
-    if (phase === 'stable' && !this.#includesThisNode(newLayoutNodes))
+    if (phase === 'stable' && !this.#includesThisNode(nodes))
       this.#context.log.info({ event: 'layout.node_removed' }, 'this node has left the cluster and can be stopped');
+  }
+
+  /**
+   * Lists each node once for each of its addresses, because either the cluster file or the `agreed` nodes may be out of
+   * date. This node gets only the agreed address, by which the transport recognizes a clone.
+   */
+  #withAllAddresses(nodes: readonly LayoutNode[], agreed: readonly LayoutNode[]): readonly LayoutNode[] {
+    const isOther = ({ name }: LayoutNode): boolean => name !== this.#context.self.node;
+    const known = Map.groupBy([...[...nodes, ...this.#fileNodes].filter(isOther), ...agreed], ({ name }) => name);
+    return [...new Map(nodes.map((node) => [node.name, node])).values()].flatMap((node) =>
+      [...new Set((known.get(node.name) ?? [node]).map(({ peer }) => peer))].map((peer) => ({ ...node, peer })),
+    );
   }
 
   #includesThisNode(nodes: readonly LayoutNode[]): boolean {
