@@ -123,14 +123,15 @@ export class ClusterClient {
 
   /**
    * Drops a namespace, and returns the time until which it can be restored. With `purge`, its data is removed
-   * immediately, and that time is `null`. `purge` also works on an already dropped namespace.
+   * immediately, and that time is `null`. `purge` also works on an already dropped namespace. If an earlier
+   * namespace of this name can still be restored, `purge` needs the `id` of the one to remove.
    */
   async dropNamespace(
     name: string,
-    options?: { readonly purge?: boolean },
+    options?: { readonly purge?: boolean; readonly id?: string },
   ): Promise<{ readonly restorableUntil: string | null }> {
-    const { purge } = validateOptions('dropNamespace', options, writing(['purge']));
-    const query = { purge: purge ? 'true' : undefined };
+    const { purge, id } = validateOptions('dropNamespace', options, writing(['purge', 'id']));
+    const query = { purge: purge ? 'true' : undefined, id };
     const response = ensureSuccess(
       await this.#requests.connection.send({ method: 'DELETE', path: namespacePath(name), query }),
     );

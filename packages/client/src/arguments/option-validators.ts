@@ -115,6 +115,7 @@ const KINDS = {
 
   roles: VALIDATED_LATER,
   purge: optional(BOOLEAN),
+  id: TEXT,
   replace: optional(BOOLEAN),
   repeated: optional(BOOLEAN),
   publicKey: TEXT,

@@ -18,7 +18,7 @@ it.each([
   ['DELETE /kv/a?dryRun=true', 'has no dry run'],
   ['DELETE /kv/a?namespace=staging', '/namespaces/NAME/kv/KEY'],
   ['DELETE /kv/a?if_match=1', 'the header "If-Match"'],
-  ['DELETE /namespaces/seats?prune=true', 'Its parameters are: purge.'],
+  ['DELETE /namespaces/seats?prune=true', 'Its parameters are: purge, id.'],
   ['GET /kv/a?consistancy=strong', 'It is called "consistency" here.'],
   ['PUT /namespaces/seats {"consistency":"strong"}', 'It is called "mode" here.'],
   ['PUT /namespaces/seats {"ttl":5}', 'It is called "defaultTtl" here.'],

@@ -114,6 +114,12 @@ export function definitionAfterDrop(definition: Definition, nowMs: number, keepM
   return { ...definition, isDropped: true, kept: [...(definition.kept ?? []), drop].slice(-KEPT_MAX) };
 }
 
+/** The definition after one of its namespaces, live or hidden, is removed with its data. */
+export function definitionAfterPurge(definition: Definition, generation: number): Definition {
+  const kept = definition.kept?.filter((hidden) => hidden.generation !== generation) ?? [];
+  return generation === definition.generation ? { ...definition, isDropped: true, kept } : { ...definition, kept };
+}
+
 /**
  * Prepares a restore from a backup, by adding a hidden namespace of this name for the restore to write into. It is
  * listed in `kept`, as dropped namespaces are, so stores hold its data but no client sees it.

@@ -61,6 +61,12 @@ export function namespaceIdFor(name: string, generation: number): NamespaceId {
   return `${name}.${generation.toString(36)}` as NamespaceId;
 }
 
+/** The inverse of `namespaceIdFor`. `undefined` if no namespace of this name can have the id. */
+export function generationOf(name: string, id: string): number | undefined {
+  const generation = Number.parseInt(id.slice(name.length + 1), 36);
+  return generation > 0 && namespaceIdFor(name, generation) === id ? generation : undefined;
+}
+
 /** Extracts the namespace's name from an id made by `namespaceIdFor`. */
 export function namespaceNameOf(id: NamespaceId): string {
   return id.slice(0, id.lastIndexOf('.'));

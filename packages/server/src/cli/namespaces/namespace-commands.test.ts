@@ -146,6 +146,20 @@ describe('meridian namespace', () => {
     expect(lastRequest()).toEqual(['DELETE', '/namespaces/shop?purge=true', '']);
   });
 
+  it('purges a dropped namespace by its id, and keeps the live one of that name', async () => {
+    await createShop();
+    await meridian('drop', 'shop');
+    await createShop();
+    expect(await meridian('drop', 'shop', '--purge')).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('shop.2 (live), shop.1 (dropped): meridian namespace drop shop --purge --id ID'),
+    });
+    expect((await meridian('drop', 'shop', '--id', 'shop.1')).code).toBe(2);
+    expect((await meridian('drop', 'shop', '--purge', '--id', 'shop.1')).out).toContain('Dropped shop.1.');
+    expect((await meridian('list', '--dropped')).out).toContain('no dropped namespaces');
+    expect((await meridian('show', 'shop')).code).toBe(0);
+  });
+
   it('asks a person before it removes data for good, and does not hold up scripts', async () => {
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
     const purge = ['namespace', 'drop', 'shop', '--purge'];

@@ -98,22 +98,25 @@ export async function show(name: string, flags: ClientFlags, dependencies: Depen
 
 export async function drop(
   name: string,
-  flags: ClientFlags & { purge?: boolean; yes?: boolean },
+  flags: ClientFlags & { purge?: boolean; id?: string; yes?: boolean },
   dependencies: Dependencies,
 ): Promise<void> {
+  const { purge = false, id } = flags;
+  if (id !== undefined && !purge)
+    throw new CommandFailure(EXIT.usage, '--id selects the namespace to purge, so it needs --purge.');
   // `loss: 'named'` exempts scripts from the prompt, because the command line names what is deleted.
-  if (flags.purge)
+  if (purge)
     await confirm(
-      `Permanently remove the namespace ${name} with all its keys? This cannot be undone. If both a live and a dropped namespace have this name, the live one is removed.`,
+      `Permanently remove the namespace ${id ?? name} with all its keys? This cannot be undone.`,
       flags,
       dependencies,
       { loss: 'named' },
     );
-  const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, { purge: flags.purge ?? false });
+  const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, { purge, ...(id === undefined ? {} : { id }) });
   const endpointFlag = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
   const line =
     restorableUntil === null
-      ? `Dropped ${name}. Its data is removed and cannot be restored.`
+      ? `Dropped ${id ?? name}. Its data is removed and cannot be restored.`
       : `Dropped ${name}. Until ${momentText(restorableUntil)} it can be restored with: meridian namespace restore ${name}${endpointFlag}`;
   await printOutcome(line, { name, restorableUntil }, flags, dependencies);
 }

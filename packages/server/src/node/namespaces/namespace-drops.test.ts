@@ -201,23 +201,38 @@ describe('a dropped namespace', () => {
       expect(await codeOf(node.service.drops.restore('shop', 'shop.9', optionsOf()))).toBe('NAMESPACE_CONFLICT');
     }));
 
-  it('can be purged at once, which leaves others that had its name', () =>
+  it('is purged only by its id while another of its name can be restored', () =>
     onDroppingCluster(async (cluster) => {
       const node = cluster.node('us-1');
-      for (const drop of ['drop', 'drop', 'purge'] as const) {
+      for (const id of ['shop.1', 'shop.2', 'shop.3']) {
         await node.service.namespaces.put('shop', {}, optionsOf());
         await cluster.put('us-1', 'key', 'value', { in: 'shop' });
         await cluster.settle();
-        await node.service.drops[drop]('shop', optionsOf());
+        if (id !== 'shop.3') await node.service.drops.drop('shop', optionsOf());
       }
       const stored = () => NODES.map((at) => ['shop.1', 'shop.2', 'shop.3'].map((id) => storedKeys(cluster, at, id)));
+      await expect(node.service.drops.purge('shop', optionsOf())).rejects.toMatchObject({
+        code: 'NAMESPACE_CONFLICT',
+        message: expect.stringContaining('shop.3 (live), shop.1 (dropped), shop.2 (dropped)'),
+      });
+      for (const id of ['shop.4', 'shop.0', 'shop.01', 'shop', 'cart.1'])
+        expect(await codeOf(node.service.drops.purgeById('shop', id, optionsOf()))).toBe('NAMESPACE_NOT_FOUND');
       await cluster.settle();
-      expect(stored()).toEqual(NODES.map(() => [1, 1, 0]));
-      await node.service.drops.restore('shop', 'shop.1', optionsOf());
+      expect(stored()).toEqual(NODES.map(() => [1, 1, 1]));
+
+      await node.service.drops.purgeById('shop', 'shop.1', optionsOf());
+      await cluster.settle();
+      expect(stored()).toEqual(NODES.map(() => [0, 1, 1]));
+      expect(node.service.namespaces.all().map(({ id }) => id)).toContain('shop.3');
+
       await node.service.drops.drop('shop', optionsOf());
+      expect(await codeOf(node.service.drops.purge('shop', optionsOf()))).toBe('NAMESPACE_CONFLICT');
+      await node.service.drops.purgeById('shop', 'shop.2', optionsOf());
+      await cluster.settle();
+      expect(stored()).toEqual(NODES.map(() => [0, 0, 1]));
       await node.service.drops.purge('shop', optionsOf());
       await cluster.settle();
-      expect(stored()).toEqual(NODES.map(() => [0, 1, 0]));
+      expect(stored()).toEqual(NODES.map(() => [0, 0, 0]));
     }));
 
   it('is removed at once if the retention is 0', () =>

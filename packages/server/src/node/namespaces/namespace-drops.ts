@@ -1,5 +1,6 @@
 import {
   definitionAfterDrop,
+  definitionAfterPurge,
   definitionAfterRestore,
   listDroppedNamespaces,
   withoutExpiredDrops,
@@ -7,7 +8,9 @@ import {
 import {
   type Definition,
   type DroppedNamespace,
+  generationOf,
   type HiddenNamespace,
+  lastGenerationOf,
   namespaceFromDefinition,
   namespaceIdFor,
 } from '@meridian/core/cluster/definitions/namespace-definition';
@@ -18,11 +21,13 @@ import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import {
+  ambiguousNameError,
   cannotDropDefaultError,
   isNamespaceName,
   namespaceNotFound,
   nameTakenError,
   notRestorableError,
+  unknownIdError,
 } from './namespace-errors.ts';
 import { ensureWillHaveReplicas } from './placement-checks.ts';
 
@@ -85,13 +90,28 @@ export class NamespaceDrops implements DropService {
   }
 
   /**
-   * Drops a namespace and deletes its data immediately, so that it cannot be restored. This also works on a namespace that is
-   * already dropped. Older dropped namespaces with the same name stay restorable, however often this is called.
+   * Deletes the data of a live or dropped namespace immediately, so that it cannot be restored. It is idempotent.
+   * @throws NAMESPACE_CONFLICT if an earlier namespace of this name can still be restored, and so may be the one meant
    */
   async purge(name: string, options: RequestOptions): Promise<void> {
     await this.#change(name, options, (existing) => {
-      const kept = existing.kept?.filter(({ generation }) => generation !== existing.generation) ?? [];
-      return { ...existing, isDropped: true, kept };
+      const dropped = listDroppedNamespaces(name, existing).flatMap(({ id, isFilling }) => (isFilling ? [] : id));
+      const latest = namespaceIdFor(name, existing.generation);
+      if (dropped.some((id) => id !== latest))
+        throw ambiguousNameError(name, existing.isDropped ? undefined : latest, dropped);
+      return definitionAfterPurge(existing, existing.generation);
+    });
+  }
+
+  /**
+   * Like `purge`, for the one namespace of this name that has this id.
+   * @throws NAMESPACE_NOT_FOUND if no namespace of this name ever had the id
+   */
+  async purgeById(name: string, id: string, options: RequestOptions): Promise<void> {
+    await this.#change(name, options, (existing) => {
+      const generation = generationOf(name, id);
+      if (generation === undefined || generation > lastGenerationOf(existing)) throw unknownIdError(name);
+      return definitionAfterPurge(existing, generation);
     });
   }
 

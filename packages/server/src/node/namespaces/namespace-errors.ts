@@ -54,6 +54,18 @@ export function nameTakenError(name: string, id: string | undefined, keepsDroppe
   return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(name));
 }
 
+/** The error for a purge by a name that has been reused. `live` and `dropped` are the ids that it may mean. */
+export function ambiguousNameError(name: string, live: string | undefined, dropped: readonly string[]): MeridianError {
+  const ids = [...(live === undefined ? [] : [`${live} (live)`]), ...dropped.map((id) => `${id} (dropped)`)];
+  const detail = `Several namespaces have had the name "${name}", so nothing was removed. Choose by id from ${ids.join(', ')}: meridian namespace drop ${name} --purge --id ID`;
+  return new MeridianError('NAMESPACE_CONFLICT', detail, detailsOf(name));
+}
+
+export function unknownIdError(name: string): MeridianError {
+  const detail = `No namespace "${name}" has had this id, so nothing was removed. See the ids with: meridian namespace list --dropped`;
+  return new MeridianError('NAMESPACE_NOT_FOUND', detail, detailsOf(name));
+}
+
 export function notRestorableError(name: string): MeridianError {
   const detail =
     'There is no such namespace to restore. Its data may have been removed. See what can be restored with: meridian namespace list --dropped';

@@ -76,8 +76,10 @@ export interface DropService {
    * if its data is deleted immediately.
    */
   drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined>;
-  /** Deletes a namespace's data immediately, so that it cannot be restored. */
+  /** Deletes a namespace's data immediately, so that it cannot be restored. Rejects a name that may mean several. */
   purge(name: string, options: RequestOptions): Promise<void>;
+  /** Like `purge`, for one of the namespaces that have had this name. */
+  purgeById(name: string, id: string, options: RequestOptions): Promise<void>;
   /** Restores a dropped namespace. If several had this name, `id` selects one. The default is the last one dropped. */
   restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
   /** Like `restore`, but replaces the live namespace of that name, if there is one. The replaced namespace can itself be restored later. */
@@ -88,6 +90,7 @@ export const DROP_PERMISSIONS: PermissionRules<DropService> = {
   restorable: onlyVisibleNamespaces,
   drop: requiresNamespaceAdmin('drop namespace'),
   purge: requiresNamespaceAdmin('purge namespace'),
+  purgeById: requiresNamespaceAdmin('purge namespace'),
   restore: requiresNamespaceAdmin('restore namespace'),
   replace: requiresNamespaceAdmin('replace namespace'),
 };

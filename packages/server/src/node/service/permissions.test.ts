@@ -182,7 +182,7 @@ describe('a call of an operator', () => {
     expect(await outcome([], call, 'log')).toBe(call.startsWith('access.') ? 'FORBIDDEN' : 'no error');
   });
 
-  it.each<Call>(['namespaces.put', 'drops.drop', 'drops.purge', 'drops.restore', 'drops.replace'])(
+  it.each<Call>(['namespaces.put', 'drops.drop', 'drops.purge', 'drops.purgeById', 'drops.restore', 'drops.replace'])(
     '%s needs admin on the whole namespace, and is logged with its name',
     async (call) => {
       const log = recordedLog();

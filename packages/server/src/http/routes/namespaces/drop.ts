@@ -1,6 +1,7 @@
 // The routes that drop and restore namespaces. A dropped namespace keeps its data for a while, so that it can be
 // restored. To *purge* it is to delete that data immediately.
 
+import { MeridianError } from '@meridian/core/base/errors';
 import { Type } from 'typebox';
 import type { RequestOptions } from '../../../node/service/request.ts';
 import type { Service } from '../../../node/service/service.ts';
@@ -20,6 +21,13 @@ const DropQuery = strictObject({
     Type.Boolean({
       default: false,
       description: '`true` deletes the data immediately, even if the namespace has already been dropped.',
+    }),
+  ),
+  id: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: 100,
+      description: 'The namespace to purge. Required if an earlier namespace of this name can still be restored.',
     }),
   ),
 });
@@ -102,15 +110,20 @@ function droppedResponse(): object {
 async function drop(
   service: Service,
   options: RequestOptions,
-  request: RequestWith<{ query: { purge?: boolean } }>,
+  request: RequestWith<{ query: { purge?: boolean; id?: string } }>,
 ): Promise<JsonResponse<never>> {
   // A proxy may rewrite `DELETE /namespaces/orders/kv/..` to `DELETE /namespaces/orders/`, which must drop nothing.
   rejectTrailingSlash(request);
   const name = namespaceFromPath(request);
-  if (request.query.purge) {
-    await service.drops.purge(name, options);
+  const { purge, id } = request.query;
+  if (purge) {
+    await (id === undefined ? service.drops.purge(name, options) : service.drops.purgeById(name, id, options));
     return { status: 204 };
   }
+  if (id !== undefined)
+    throw new MeridianError('INVALID_PARAMETER', '"id" selects the namespace to purge, so it needs "purge".', {
+      parameter: 'id',
+    });
   const dropped = await service.drops.drop(name, options);
   return dropped
     ? { status: 204, headers: headerLine(RESTORABLE_UNTIL_HEADER, formatIsoTime(dropped.keptUntilMs)) }

@@ -104,6 +104,7 @@ describe('/namespaces', () => {
       opened.call('POST', '/namespaces/shop/restore', { headers: JSON_HEADERS, payload: JSON.stringify({ id }) });
     expect((await byId('shop.9')).statusCode).toBe(404);
     expect((await byId('shop.1')).statusCode).toBe(200);
+    expect((await opened.call('DELETE', '/namespaces/shop?id=shop.1')).statusCode).toBe(400);
     const purged = await opened.call('DELETE', '/namespaces/shop?purge=true');
     expect([purged.statusCode, purged.headers['meridian-restorable-until']]).toEqual([204, undefined]);
     expect((await byId('shop.1')).statusCode).toBe(404);
