@@ -89,6 +89,7 @@ it('tokens and roles are read and written', () => {
   const access = complete<AccessDefinition>({
     tokens: [{ id: 't1', name: 'app', sha256: 'ab12', roles: ['shopper'], expiresAtMs: 1000 }],
     roles: [{ name: 'shopper', grants: [{ verbs: VERBS, namespace: 'shop', prefix: 'cart:' }] }],
+    revoked: ['t0'],
   });
   expectText(encodeDefinition(access), 'access');
   expect(catalogWith('_access', 'access').access).toEqual(access);

@@ -88,7 +88,8 @@ fixtures:
   access:
     json: >-
       {"tokens":[{"id":"t1","name":"app","sha256":"ab12","roles":["shopper"],"expiresAtMs":1000}],
-      "roles":[{"name":"shopper","grants":[{"verbs":["read","write","delete","list","monitor","admin"],"namespace":"shop","prefix":"cart:"}]}]}
+      "roles":[{"name":"shopper","grants":[{"verbs":["read","write","delete","list","monitor","admin"],"namespace":"shop","prefix":"cart:"}]}],
+      "revoked":["t0"]}
 
   # Backups and exports.
   backup-marker:

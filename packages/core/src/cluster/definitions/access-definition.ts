@@ -18,6 +18,8 @@ export const CREATED_TOKEN_PATTERN = /^mrd_[\w-]{43}$/;
 export interface AccessDefinition {
   readonly tokens: readonly StoredToken[];
   readonly roles: readonly StoredRole[];
+  /** The ids of the most recently revoked tokens, oldest first. A restore from a backup does not add them again. */
+  readonly revoked?: readonly string[];
 }
 
 export interface StoredToken {

@@ -57,7 +57,10 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
   addClientOptions(
     command('create', 'back up the cluster now', 'Backs up every store incrementally, and waits for completion.'),
   )
-    .option('--public-key <KEY>', 'encrypt with this public key: age1..., from "meridian backup key"')
+    .option(
+      '--public-key <KEY>',
+      'encrypt with this key from "meridian backup key" (default: that of the cluster file)',
+    )
     .option('--take-over', 'take over this location from the original cluster, after a restore or rename')
     .addHelpText(
       'after',
@@ -139,7 +142,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       '--resume',
       'with --all: continue an interrupted restore, with the same --at; skips namespaces that are already restored',
     )
-    .option('--access', 'restore missing roles and tokens')
+    .option('--access', 'restore missing roles and tokens, except revoked ones')
     .option(
       '--placement <REGIONS>',
       'replicas per region, such as us-east=1,eu-central=2, or all (default: the live placement, or else that of the backup)',

@@ -239,7 +239,7 @@ function rejectionFailure(
     case 'access-in-doubt':
       return new CommandFailure(
         EXIT.failed,
-        `Too few stores have a complete backup from that time to restore roles and tokens reliably, so a revoked token could work again. ${adviceText(alternatives, 'accepts that risk')}`,
+        `Too few stores have a complete backup, from that time or at the newest restore point, to restore roles and tokens reliably, so a revoked token could work again. ${adviceText(alternatives, 'accepts that risk')}`,
       );
     case 'never-held':
       return new CommandFailure(

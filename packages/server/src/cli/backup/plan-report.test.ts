@@ -10,7 +10,7 @@ async function textOf(plan: object, namespace: object): Promise<string> {
   const namespaces = [{ ...shop, hasEveryKey: true, expired: 0, newRegions: [], changes: [], ...namespace }];
   const access = { roles: [], tokens: [] };
   const output = new PassThrough({ encoding: 'utf8' });
-  const usual = { atMs: 0, rows: { atMs: 0 }, skipped: [], withAccess: true, access };
+  const usual = { atMs: 0, rows: { atMs: 0 }, skipped: [], withAccess: true, access, revokedTokens: [] };
   await printPlan(output, stub<PlanWithKeyChanges>({ ...usual, namespaces, ...plan }));
   return output.read();
 }
@@ -23,6 +23,7 @@ it.each([
     {},
   ],
   ['Roles that exist keep their permissions.', { access: { roles: [{}], tokens: [] } }, {}],
+  ['Revoked since, and left out: leaked.', { revokedTokens: ['leaked'] }, {}],
   ['whose TTL has expired since the backup.', {}, { expired: 1 }],
   ['keeps its current replica placement', {}, { placement: { us: 2 }, keepsPlacement: true }],
   ['replica placement was', {}, { placement: { us: 2 } }],

@@ -36,6 +36,7 @@ function* formatPlan({
   namespaces,
   skipped,
   access,
+  revokedTokens,
   withAccess,
   rows,
   liveKeys,
@@ -56,7 +57,8 @@ function* formatPlan({
   if (!withAccess) return;
   yield `  ${rolesAndTokensText(access.roles.length, access.tokens.length)}`;
   if (access.tokens.length > 0)
-    yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any token that was revoked after the restore point will work again.`;
+    yield `    The tokens are ${access.tokens.map(({ name }) => name).join(', ')}. Any that this cluster has revoked stay revoked.`;
+  if (revokedTokens.length > 0) yield `    Revoked since, and left out: ${revokedTokens.join(', ')}.`;
   if (access.roles.length > 0) yield '    Roles that exist keep their permissions.';
 }
 

@@ -62,7 +62,14 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
     .option('--purge', 'remove the data immediately and permanently; also works on a dropped namespace')
     .option('--id <ID>', 'which namespace to purge, if several have had this name')
     .option('--yes', 'skip the confirmation prompt of --purge, which appears only in a terminal')
-    .addHelpText('after', formatExamples('meridian namespace drop orders', 'meridian namespace drop scratch --purge', 'meridian namespace drop orders --purge --id orders.1'))
+    .addHelpText(
+      'after',
+      formatExamples(
+        'meridian namespace drop orders',
+        'meridian namespace drop scratch --purge',
+        'meridian namespace drop orders --purge --id orders.1',
+      ),
+    )
     .action(async (name: string, flags) => (await import('./namespace.ts')).drop(name, flags, dependencies));
 
   command(

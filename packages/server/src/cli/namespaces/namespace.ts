@@ -112,7 +112,10 @@ export async function drop(
       dependencies,
       { loss: 'named' },
     );
-  const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, { purge, ...(id === undefined ? {} : { id }) });
+  const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, {
+    purge,
+    ...(id === undefined ? {} : { id }),
+  });
   const endpointFlag = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
   const line =
     restorableUntil === null

@@ -348,6 +348,14 @@ describe('the stored tokens and roles', () => {
     expect(access.tokens().map(({ id }) => id)).toEqual(['admin', 'kept', 'new']);
   });
 
+  it('get no revoked token back, however often a backup is restored', async () => {
+    const backup = { tokens: [tokenOf('leaked'), tokenOf('lost')], roles: [] };
+    const access = storing({ tokens: [tokenOf('leaked')], roles: [] });
+    await access.revokeToken('leaked', optionsOf());
+    for (const tokens of [1, 0]) expect(await access.restore(backup, optionsOf())).toEqual({ roles: 0, tokens });
+    expect(access.tokens().map(({ id }) => id)).toEqual(['admin', 'lost']);
+  });
+
   it('get no token from a backup without its role', async () => {
     const backup = { tokens: [tokenOf('new', { roles: ['missing'] })], roles: [] };
     expect(await codeOf(storing(NO_ACCESS_DEFINITION).restore(backup, optionsOf()))).toBe('INVALID_BODY');

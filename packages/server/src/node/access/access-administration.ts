@@ -10,7 +10,7 @@ import {
 import type { Sha256 } from '../../ports/digest.ts';
 import type { Random } from '../../ports/random.ts';
 import { type DefinitionRegisters, isOutcomeUnknown } from '../namespaces/definition-registers.ts';
-import { ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
+import { REVOKED_TOKENS_MAX, ROLES_MAX, TOKENS_MAX } from '../runtime/limits.ts';
 import type { AccessService, RoleInfo, TokenInfo } from '../service/access.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -117,18 +117,23 @@ export class AccessAdministration implements AccessService {
     return BUILT_IN_ROLES.has(name) || this.#rules?.roles.has(name) || roles.some((role) => role.name === name);
   }
 
-  /** Adds a backup's roles and unexpired tokens, except those that already exist. Returns how many it added. */
+  /** Adds a backup's roles and unexpired tokens, except those that exist or were revoked. Returns how many it added. */
   async restore(access: AccessDefinition, options: RequestOptions): ReturnType<AccessService['restore']> {
     let counts = { roles: 0, tokens: 0 };
     await this.#change(options, (current) => {
       const roles = [...new Map(access.roles.map((role) => [role.name, role])).values()].filter(
         ({ name }) => !this.#hasRole(current, name),
       );
+      const revoked = new Set(current.revoked);
       const tokens = [...new Map(this.#unexpiredTokens(access).map((token) => [token.id, token])).values()].filter(
-        ({ id, sha256 }) => !current.tokens.some((token) => token.id === id || token.sha256 === sha256),
+        ({ id, sha256 }) =>
+          !revoked.has(id) && !current.tokens.some((token) => token.id === id || token.sha256 === sha256),
       );
       counts = { roles: roles.length, tokens: tokens.length };
-      return this.#validate({ roles: [...current.roles, ...roles], tokens: [...current.tokens, ...tokens] }, tokens);
+      return this.#validate(
+        { ...current, roles: [...current.roles, ...roles], tokens: [...current.tokens, ...tokens] },
+        tokens,
+      );
     });
     return counts;
   }
@@ -148,7 +153,7 @@ export class AccessAdministration implements AccessService {
     await this.#change(options, (current) => {
       const tokens = current.tokens.filter((token) => token.id !== id);
       if (tokens.length === current.tokens.length) throw tokenNotFound(id, hash, this.#unexpiredTokens(current));
-      return { ...current, tokens };
+      return { ...current, tokens, revoked: [...(current.revoked ?? []), id].slice(-REVOKED_TOKENS_MAX) };
     });
   }
 

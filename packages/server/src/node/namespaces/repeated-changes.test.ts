@@ -43,8 +43,11 @@ describe('a change of a namespace whose response was lost, sent again', () => {
       await node.service.namespaces.put('shop', {}, optionsOf());
       await node.service.drops.drop('shop', optionsOf());
       await node.service.namespaces.put('shop', {}, optionsOf());
-      await withLostResponse(cluster, (timeoutMs) => node.service.drops.purgeById('shop', 'shop.2', optionsOf({ timeoutMs })));
-      for (const again of ['us-1', 'eu-1', 'us-1']) await cluster.node(again).service.drops.purgeById('shop', 'shop.2', optionsOf());
+      await withLostResponse(cluster, (timeoutMs) =>
+        node.service.drops.purgeById('shop', 'shop.2', optionsOf({ timeoutMs })),
+      );
+      for (const again of ['us-1', 'eu-1', 'us-1'])
+        await cluster.node(again).service.drops.purgeById('shop', 'shop.2', optionsOf());
       expect(await node.service.drops.drop('shop', optionsOf())).toBeUndefined();
       expect(node.service.drops.restorable().map(({ id }) => id)).toEqual(['shop.1']);
       expect(await codeOf(node.service.drops.purge('never', optionsOf()))).toBe('NAMESPACE_NOT_FOUND');

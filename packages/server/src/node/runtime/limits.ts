@@ -145,6 +145,8 @@ export const DROP_RETENTION_MS = 24 * 3_600_000;
  */
 export const TOKENS_MAX = 1_000;
 export const ROLES_MAX = 200;
+/** How many revoked tokens a cluster remembers. Their ids take about as much space as a full list of tokens. */
+export const REVOKED_TOKENS_MAX = 10_000;
 
 /** How many clients each rate limit tracks, in at most 20 MiB. Beyond that, it forgets the earliest clients' usage. */
 export const COUNTED_CLIENTS_MAX = 100_000;

@@ -37,7 +37,8 @@ export interface AccessService {
    */
   deleteRole(name: string, options: RequestOptions): Promise<void>;
   /**
-   * Adds the roles and tokens of a backup in one step, and returns how many were new. An existing role keeps its permissions.
+   * Adds the roles and tokens of a backup in one step, and returns how many were new. An existing role keeps its
+   * permissions, and a revoked token stays revoked.
    * @throws INVALID_BODY if a token has an unknown role, ACCESS_CONFLICT
    */
   restore(

@@ -25,6 +25,7 @@ import {
   type StoreCountByRegion,
   settingChanges,
 } from './restored-settings.ts';
+import { findRevokedTokens } from './revoked-tokens.ts';
 import { warnOfPartialTransactions } from './split-transactions.ts';
 
 /**
@@ -84,10 +85,9 @@ export async function planRestore(
       await observer.warn({ kind: 'no-match', namespace: wanted.namespace, prefix: wanted.prefix });
     if (withAccess) read.checkRolesAndTokens();
     const { roles, tokens } = await rows.readRolesAndTokens();
-    const access = {
-      roles,
-      tokens: tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs),
-    };
+    const unexpired = tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > source.nowMs);
+    const revoked = withAccess ? await findRevokedTokens(source, read, unexpired, observer) : [];
+    const access = { roles, tokens: unexpired.filter((token) => !revoked.includes(token)) };
     if (withAccess && roleNames) ensureTokenRolesExist(access, roleNames);
     const unreachable = (await cluster?.unreachable()) ?? [];
     const locks = await lockWarnings(wanted, namespaces, cluster);
@@ -99,6 +99,7 @@ export async function planRestore(
       namespaces,
       skipped,
       access,
+      revokedTokens: revoked.map(({ name }) => name),
       withAccess,
       unreachable,
       rows,

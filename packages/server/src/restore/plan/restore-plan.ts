@@ -61,6 +61,8 @@ export interface RestorePlan {
   readonly skipped: readonly SkippedNamespace[];
   /** The roles, and the tokens that have not expired. They are restored only if `withAccess` is set. */
   readonly access: AccessDefinition;
+  /** The names of the tokens that are left out of `access`, because they were revoked after the restore point. */
+  readonly revokedTokens: readonly string[];
   readonly withAccess: boolean;
   /** The unreachable regions and nodes. */
   readonly unreachable: readonly string[];

@@ -50,6 +50,11 @@ export function chooseClusterAt(clusters: readonly ListedCluster[], timeMs: numb
   return latest;
 }
 
+/** The clusters that came after this one, and have a restore point. */
+export function numbersOfClustersAfter(clusters: readonly ListedCluster[], number: number): readonly number[] {
+  return clusters.flatMap((later) => (later.number > number && Number.isFinite(firstMsOf(later)) ? later.number : []));
+}
+
 /** The time of the cluster's first restore point, or infinity if it has none. */
 const firstMsOf = ({ listing }: ListedCluster): number =>
   restorePointRange(listing.segments).fromMs ?? Number.POSITIVE_INFINITY;

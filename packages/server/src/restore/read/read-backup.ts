@@ -10,7 +10,7 @@ import type { RestoreRisk, RiskReason } from '../contract/restore-risk.ts';
 import type { BackupNamespace, KeyFilter, MergedRows } from '../merge/merged-rows.ts';
 import { isWriterName, keepOneWriterPerStore } from '../points/chosen-writers.ts';
 import { storeNamesInLayout } from '../points/coverage.ts';
-import { chooseClusterAt, listClusters } from '../points/listed-clusters.ts';
+import { chooseClusterAt, listClusters, numbersOfClustersAfter } from '../points/listed-clusters.ts';
 import {
   findRestorePointAt,
   lastPointPerStore,
@@ -89,6 +89,9 @@ export interface BackupSource {
 }
 
 export interface BackupContents {
+  /** The cluster that was read, and those that have restore points in the same location after it. */
+  readonly clusterNumber: number;
+  readonly laterClusterNumbers: readonly number[];
   /** The merged rows, which the caller must close. */
   readonly rows: MergedRows;
   /** @throws RestoreRejected if the backup has no such namespace at the restore point */
@@ -181,7 +184,7 @@ export async function readBackup(
       await rows.close();
       return undefined;
     });
-    if (read) return read;
+    if (read) return { ...read, clusterNumber: number, laterClusterNumbers: numbersOfClustersAfter(clusters, number) };
   }
 }
 
@@ -325,7 +328,7 @@ async function attachChecks(
   listing: BackupListing,
   rows: MergedRows,
   observer: Observer,
-): Promise<BackupContents> {
+): Promise<Omit<BackupContents, 'clusterNumber' | 'laterClusterNumbers'>> {
   const { backup, allowsMissing, isOneKey, withoutStores = [] } = source;
   const layout = await rows.layout();
   const stores = storeNamesInLayout(layout);
