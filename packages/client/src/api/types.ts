@@ -278,6 +278,8 @@ export type BatchOperation =
 /** The result of one operation. `code` and `detail` say what went wrong if `status` is 400 or above. */
 export interface BatchResult extends Partial<Entry> {
   readonly status: number;
+  /** Only in strong namespaces. */
+  readonly version?: number;
   readonly code?: string;
   readonly detail?: string;
   /** Distinguishes failures with the same `code`, such as `expired` for an `expiresAt` in the past. */

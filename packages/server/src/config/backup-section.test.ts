@@ -16,6 +16,11 @@ it('fills in the defaults of a target for backups', () => {
   });
 });
 
+it('encrypts every target if one has a key', () => {
+  const targets = read(NIGHTLY, ...['a', 'b'].map((name) => ({ name, url: `/${name}`, publicKey: `age1${name}` })));
+  expect(targets.map(({ publicKey }) => publicKey)).toEqual(['age1a', 'age1a', 'age1b']);
+});
+
 it.each(['35', '0s', '500ms', '5 days'])('rejects the time %j, and names its field', (time) => {
   for (const field of ['keep', 'every'])
     expect(() => read({ ...NIGHTLY, [field]: time })).toThrow(`backup.targets[0].${field}: expected a time`);

@@ -20,13 +20,17 @@ const DEFAULT_RETENTION = '35d';
 const DEFAULT_INTERVAL = '10s';
 const DURATION_MS_MIN = 1_000;
 
-/** Fills in defaults. Throws the error that `errorAt` returns for a duplicate name, an unknown region or an invalid time. */
+/**
+ * Fills in defaults: a target without a public key gets the first key of the others. Throws the error that `errorAt`
+ * returns for a duplicate name, an unknown region or an invalid time.
+ */
 export function parseBackupTargets(
   targets: readonly RawBackupTarget[],
   regions: readonly string[],
   directory: string,
   errorAt: ConfigErrorFactory,
 ): readonly ClusterBackupTarget[] {
+  const publicKey = targets.find((target) => target.publicKey !== undefined)?.publicKey;
   return targets.map(({ keep = DEFAULT_RETENTION, every = DEFAULT_INTERVAL, ...target }, at) => {
     const where = `backup.targets[${at}]`;
     if (targets.findIndex(({ name }) => name === target.name) < at)
@@ -41,6 +45,7 @@ export function parseBackupTargets(
         'set credentials in one way only: leave out credentialsFile and credentialsCommand, or remove this field',
       );
     return {
+      ...(publicKey === undefined ? {} : { publicKey }),
       ...target,
       ...(credentialsFile === undefined ? {} : { credentialsFile: resolve(directory, credentialsFile) }),
       keepMs: durationMs(keep, `${where}.keep`, errorAt),

@@ -82,6 +82,7 @@ export interface BackupDestination {
 /** A target to which the stores are backed up continuously. */
 export interface BackupSchedule {
   readonly name: string;
+  readonly url?: string;
   readonly publicKey?: string | undefined;
   readonly everyMs: number;
   /** The retention: how far back a restore must be possible. */

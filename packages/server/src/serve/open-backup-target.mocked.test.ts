@@ -184,6 +184,13 @@ it('does not write to an encrypted backup without a key', async () => {
   await expect(open({ target: TARGET })).rejects.toThrow('is encrypted');
 });
 
+it('keeps a location encrypted that began without a key, also for a restored cluster', async () => {
+  await open({ target: TARGET });
+  await open({ target: TARGET, publicKey: PUBLIC_KEY });
+  await expect(open({ target: TARGET })).rejects.toThrow('is encrypted');
+  await expect(of('shop', 'us.2')({ target: TARGET }, true, true)).rejects.toThrow('is encrypted');
+});
+
 it('says that the cluster file has no backup of this name', async () => {
   await expect(open({ target: 'nightyl' })).rejects.toThrow('no backup "nightyl". It has nightly.');
 });

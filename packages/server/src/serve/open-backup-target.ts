@@ -35,9 +35,12 @@ interface Marker {
    * clusters with the same name. Old markers lack it.
    */
   readonly store?: StoreId;
-  /** Whether the first backup was encrypted. If so, all later ones must be. */
+  /** Whether the first backup was encrypted. */
   readonly isEncrypted?: boolean;
 }
+
+/** A marker never changes, so this object records that a location which began unencrypted is encrypted now. */
+const ENCRYPTED_SINCE = 'stores/_encrypted';
 
 /** Opens a cluster's backup targets, for its nodes. */
 export function createBackupTargetOpener({
@@ -66,12 +69,17 @@ export function createBackupTargetOpener({
     const marker = { format: FIRST_BACKUP_FORMAT, cluster, store: writer.store, isEncrypted: publicKey !== undefined };
     const number = await resolveClusterNumber(location, target, marker, writer, numbers.get(url));
     const clusterDirectory = targetOfCluster(location, number);
-    const { store } = await ensureMarker(clusterDirectory, target, marker, writer);
+    const { store, isEncrypted } = await ensureMarker(clusterDirectory, target, marker, writer);
     // Another cluster may have marked the location concurrently.
     if (!(await belongsToWritersCluster(clusterDirectory, store, writer)))
       throw usedByAnotherClusterError(target, cluster);
     numbers.set(url, number);
-    return new CodedBackup(clusterDirectory, { publicKey });
+    const backup = new CodedBackup(clusterDirectory, { publicKey });
+    // One request with a key must not lock out a continuous backup that has none.
+    const isScheduledInPlain = backupTargets.some((one) => one.url === url && one.publicKey === undefined);
+    if (marker.isEncrypted && !isEncrypted && !isScheduledInPlain && !(await clusterDirectory.has(ENCRYPTED_SINCE)))
+      await clusterDirectory.write(ENCRYPTED_SINCE, Buffer.from('\n'));
+    return backup;
   };
 }
 
@@ -102,8 +110,9 @@ async function resolveClusterNumber(
   if (cachedNumber !== undefined) return resolveClusterNumber(location, target, wanted, writer, undefined);
   // The location belongs to another cluster. `mayTakeOver` means that this cluster may take over from that one.
   if (!writer.mayTakeOver) throw usedByAnotherClusterError(target, wanted.cluster);
-  ensureEncrypted(target, latest, wanted);
-  return Math.max(...numbers) + 1;
+  const latestNumber = Math.max(...numbers);
+  await ensureEncrypted(targetOfCluster(location, latestNumber), target, latest, wanted);
+  return latestNumber + 1;
 }
 
 /**
@@ -137,7 +146,7 @@ async function recordClusterRename(
       'INVALID',
       `${target} has a newer backup of this node's store, written from another disk, so this cluster may be a clone of "${found.cluster}". Use another location. If this node's disk was replaced or rolled back, send the command to another node.`,
     );
-  ensureEncrypted(target, found, wanted);
+  await ensureEncrypted(location, target, found, wanted);
   await location.write(renameObjectName(wanted.cluster), Buffer.from('\n'));
 }
 
@@ -189,15 +198,21 @@ async function ensureMarker(
     );
   const marker = found ?? (await writeMarker(location, target, wanted));
   if (!(await hasClusterName(location, marker, wanted.cluster))) throw otherClusterNameError(target, marker, wanted);
-  ensureEncrypted(target, marker, wanted);
+  await ensureEncrypted(location, target, marker, wanted);
   return marker;
 }
 
-function ensureEncrypted(target: string, found: Marker | undefined, wanted: Marker): void {
-  if (found?.isEncrypted && !wanted.isEncrypted)
+/** Once a location has an encrypted backup, all later ones must be encrypted. */
+async function ensureEncrypted(
+  location: BackupTarget,
+  target: string,
+  found: Marker | undefined,
+  wanted: Marker,
+): Promise<void> {
+  if (!wanted.isEncrypted && (found?.isEncrypted || (await location.has(ENCRYPTED_SINCE))))
     throw new BackupTargetError(
       'INVALID',
-      `The backup ${target} is encrypted. Pass --public-key, or use the name of a target that has a publicKey in the cluster file.`,
+      `The backup ${target} is encrypted. Pass --public-key, or give a target in the cluster file a publicKey.`,
     );
 }
 

@@ -47,6 +47,30 @@ async function restart(cluster: TestCluster): Promise<void> {
   await sleep(cluster, 2_000);
 }
 
+it('encrypts a one-off backup with the key of the cluster, in a new copy if the location began without it', () =>
+  onCluster({ us: 1 }, async (cluster) => {
+    const backUp = async (target: string) => {
+      await cluster.node('us-1').service.backups.start({ target }, optionsOf());
+      await sleep(cluster, 2_000);
+    };
+    await writeFor(cluster, 1);
+    await backUp('file:///once');
+    const [plainCopy] = copiesIn(cluster);
+    // All targets of a simulated cluster are one location, so the scheduled one must never open.
+    const { simulated } = cluster;
+    const keys: (string | undefined)[] = [];
+    simulated.openBackupTarget = async ({ target, publicKey }) => {
+      if (target === 'main') throw new BackupTargetError('INVALID', 'The target is not available.');
+      keys.push(publicKey);
+      return simulated.backups.open();
+    };
+    schedule({ publicKey: 'age1main' })(cluster);
+    await restart(cluster);
+    await backUp('file:///once');
+    expect(new Set(keys)).toEqual(new Set(['age1main']));
+    expect([...copiesIn(cluster)]).toEqual([plainCopy, expect.any(Number)]);
+  }));
+
 /** Runs a story on virtual time, and returns its target, which is then read with a real directory. */
 async function targetAfter(regions: typeof THREE_REGIONS, story: (cluster: TestCluster) => Promise<void>, given = {}) {
   let target!: TestCluster['simulated']['backups'];
