@@ -35,7 +35,7 @@ export async function* groupIntoChunks(
       await onBadRow(row);
       continue;
     }
-    const bytes = Buffer.byteLength(row.operation);
+    const bytes = Buffer.byteLength(row.operation) + Buffer.byteLength(row.siblings?.join('') ?? '');
     if (rows.length >= CHUNK_ROWS_MAX || (rows.length > 0 && size + bytes > CHUNK_BYTES_MAX) || keys.has(row.key))
       yield finishChunk();
     rows.push(row);

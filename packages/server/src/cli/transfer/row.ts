@@ -10,11 +10,14 @@ import { CLOUDFLARE_FIELDS, cloudflareFields } from './cloudflare-row.ts';
 import { type ColumnFlags, resolveColumns } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
 import { parseRowTtl, type RowTtl } from './row-ttl.ts';
+import { rawFields } from './value-texts.ts';
 
 /** A validated row. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
 export interface ImportRow {
   readonly key: string;
   readonly operation: string;
+  /** The operations for the key's other concurrent values, which lose to that of `operation`. */
+  readonly siblings?: readonly string[];
   /** What the row loses. The import prints each distinct warning once. */
   readonly warning?: string | undefined;
 }
@@ -37,7 +40,7 @@ export interface BadRow extends InputPosition {
 export type ReadRow = (InputPosition & ImportRow) | BadRow;
 
 const FIELDS = new Set(['key', 'value', 'ttl', 'expiresAt', 'encoding', 'contentType']);
-/** Fields that `list --json` and `get --json` add. An import accepts and ignores them. */
+/** Fields that `list --json` and `get --json` add. An import accepts them, and ignores all but `siblings`. */
 const RESPONSE_FIELDS = new Set([
   'context',
   'time',
@@ -53,11 +56,12 @@ const RESPONSE_FIELDS = new Set([
 
 /** The media type that `meridian put` assigns to text. */
 const TEXT_TYPE = 'text/plain;charset=utf-8';
+const BAD_SIBLINGS = '"siblings" must list the values of the key, such as [{"value":1},{"value":2}].';
 const NO_VALUE = 'The row has no "value". To use an object of its other fields as the value, add --value all.';
 
 /**
- * Parses `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?}`, or an object with the key and value in
- * the fields that `flags` name. The server validates the key length, the TTL, and base64.
+ * Parses `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?,"siblings"?}`, or an object with the key and
+ * value in the fields that `flags` name. The server validates the key length, the TTL, and base64.
  */
 export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}): ParsedRow {
   let row: unknown;
@@ -89,11 +93,35 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
     return {
       problem: `The row has an unknown field ${JSON.stringify(unknownField)}. Remove it, or move it into "value".`,
     };
+  if ('siblings' in row && row.siblings !== null) return parseRowWithSiblings(key, row, text, prefix);
   const { ttl, expiresAt } = row as RowTtl;
   const ttlFields = parseRowTtl(ttl, expiresAt);
   if ('problem' in ttlFields) return ttlFields;
   const isAcceptedAsIs = extraFields.length === 0 && ttlFields.ttl === ttl && ttlFields.expiresAt === expiresAt;
   return { key: prefix + key, operation: toOperation(row as Record<string, unknown>, isAcceptedAsIs, text, prefix) };
+}
+
+/** `siblings` lists all values of the key. The first repeats the row's own value, which counts instead of it. */
+function parseRowWithSiblings(
+  key: string,
+  row: { readonly siblings: unknown },
+  text: string,
+  prefix: string,
+): ParsedRow {
+  const { siblings } = row;
+  if (!Array.isArray(siblings) || siblings.some((one) => one?.value === undefined)) return { problem: BAD_SIBLINGS };
+  const [, ...otherTexts] = rawFields(rawFields(text, 1, 'siblings')[0] ?? '', 2, 'value');
+  const texts = [rawFields(text, 1, 'value')[0], ...otherTexts];
+  const operations: string[] = [];
+  for (const [at, { ttl, expiresAt, encoding, contentType }] of [row, ...siblings.slice(1)].entries()) {
+    const fields = JSON.stringify({ key, ttl, expiresAt, encoding, contentType });
+    const value = texts[at];
+    if (value === undefined) return { problem: BAD_SIBLINGS };
+    const parsed = parseRow(`${fields.slice(0, -1)},"value":${value.trim()}}`, prefix);
+    if ('problem' in parsed) return parsed;
+    operations.push(parsed.operation);
+  }
+  return { key: prefix + key, operation: operations[0] as string, siblings: operations.slice(1) };
 }
 
 function parseCloudflareRow(key: string, row: object): ParsedRow {
@@ -177,8 +205,10 @@ function operationWithoutPrefix(text: string): string {
 }
 
 /** The operation as a row that `import` reads. Its key includes the prefix. */
-export function formatImportRow({ operation }: ImportRow): string {
-  return `{${operation.slice(OPERATION_START.length)}`;
+export function formatImportRow({ operation, siblings = [] }: ImportRow): string {
+  const asRow = (one: string): string => `{${one.slice(OPERATION_START.length)}`;
+  if (siblings.length === 0) return asRow(operation);
+  return `${asRow(operation).slice(0, -1)},"siblings":[${[operation, ...siblings].map(asRow).join(',')}]}`;
 }
 
 /**

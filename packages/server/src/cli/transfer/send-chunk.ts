@@ -1,10 +1,12 @@
 // Writes one chunk of `meridian import`. A chunk is the group of input rows that is sent as one batch request.
 
 import { MeridianRequestError } from '@meridian/client/api/errors';
+import type { BatchResult } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PositionedRow } from './chunks.ts';
+import { sendSiblings } from './send-siblings.ts';
 
 export interface FailedRow {
   readonly row: PositionedRow;
@@ -91,7 +93,7 @@ function hasExpired({ reason }: FailedRow): boolean {
 }
 
 async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[]): Promise<Attempt> {
-  const results = await client.batchTexts(rows.map((row) => row.operation)).catch((error: unknown) => {
+  const results = await sendRows(client, rows).catch((error: unknown) => {
     if (isTemporary(error)) return { error };
     // A single row may have caused the rejection of the whole batch. `bisectRejectedBatch` finds that row.
     if (error instanceof MeridianRequestError && isCausedByARow(error)) return error;
@@ -102,12 +104,6 @@ async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[
     return { replaced: 0, failed: [], rowsToRetry: rows.map((row) => ({ row, ...failure })), ...results };
   }
   if (results instanceof MeridianRequestError) return bisectRejectedBatch(client, rows, results);
-  if (results.length !== rows.length)
-    throw new MeridianRequestError(
-      200,
-      'NOT_MERIDIAN',
-      'The number of results in the response differs from the number of operations in the batch. Check that --endpoint points to a Meridian node.',
-    );
   const failures = rows.flatMap((row, at) => {
     const {
       status = 500,
@@ -122,6 +118,20 @@ async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[
     failed: failures.filter((one) => !one.isTemporary),
     rowsToRetry: failures.filter((one) => one.isTemporary),
   };
+}
+
+/** Returns one result per row. */
+async function sendRows(client: MeridianClient, rows: readonly PositionedRow[]): Promise<readonly BatchResult[]> {
+  const results = [...(await client.batchTexts(rows.map((row) => row.operation)))];
+  if (results.length !== rows.length)
+    throw new MeridianRequestError(
+      200,
+      'NOT_MERIDIAN',
+      'The number of results in the response differs from the number of operations in the batch. Check that --endpoint points to a Meridian node.',
+    );
+  for (const [at, row] of rows.entries())
+    if (row.siblings) results[at] = await sendSiblings(client, row, results[at] as BatchResult);
+  return results;
 }
 
 /** Sends each half of a rejected batch separately, recursively, to isolate the rows that caused the rejection. */

@@ -53,7 +53,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
       .argument('[FILE]', 'the output file; stdout if omitted or -')
       .summary('read all keys as newline-delimited JSON')
       .description(
-        'Writes all keys and values as rows that import can read. The file gets its final name only when complete. For a key with siblings, only the winner is exported. An export is not a snapshot: it may include only some concurrent writes.',
+        'Writes all keys and values as rows that import can read. The file gets its final name only when complete. Fails if the node lags behind other replicas, unless --consistency is given. An export is not a snapshot: it may include only some concurrent writes.',
       ),
   )
     .option('--prefix <TEXT>', 'only keys with this prefix')

@@ -72,28 +72,6 @@ it('tells a time that has passed from one that cannot be read', async () => {
   ]);
 });
 
-it('says how many keys an export has left values out of, and what keeps them', async () => {
-  const values = ['x', 'y'].map((text) => ({ body: btoa(text), contentType: 'text/plain' }));
-  await new MeridianClient({ endpoint: node.endpoint }).restoreRecords('default', [{ key: 'key', values }]);
-  for (const flags of [[], ['--json']])
-    expect((await meridian(['export', ...flags])).err).toMatch(/1 key had concurrent .*left out.*backup create/);
-});
-
-it.each([
-  [2_000, false],
-  [60_000, true],
-  [null, true],
-])('warns of missing writes if a page of an export has a staleness of %s: %s', async (stalenessMs, warns) => {
-  const { listing } = node.simulated.service;
-  const list = listing.list.bind(listing);
-  listing.list = async (...args) => {
-    const page = await list(...args);
-    return { ...page, receipt: { ...page.receipt, stalenessMs } };
-  };
-  const { code, err } = await meridian(['export']);
-  expect([code, err.includes('may lack keys, writes and conflicts')]).toEqual([0, warns]);
-});
-
 it('says that an export is no snapshot', async () => {
   expect((await meridian(['export'])).err).toContain('not a snapshot');
 });

@@ -81,13 +81,15 @@ describe('import and export', () => {
       '"value"',
     ];
     const items = texts.map(
-      (text, at) => `{"key":"k${at} \\"}","value":${text},"siblings":[{"value":0}],"expiresAt":null}`,
+      (text, at) => `{"key":"k${at} \\"}","value":${text},"siblings":[{"value":${text}}],"expiresAt":null}`,
     );
     items.push('{"key":"lines","value":[1,\n\r 2],"expiresAt":null}');
     node.intercept = () => ({ status: 200, raw: Buffer.from(`{"items":[${items.join(',')}]}`) });
     expect((await meridian('export', 'out.ndjson')).code).toBe(0);
-    const rows = texts.map((text, at) => `{"key":"k${at} \\"}","value":${text}}`);
-    expect(file('out.ndjson')).toBe([...rows, '{"key":"lines","value":[1,   2]}', ''].map(forEver).join('\n'));
+    const rows = texts.map(
+      (text, at) => `{"key":"k${at} \\"}","value":${text},"ttl":null,"siblings":[{"value":${text},"ttl":null}]}`,
+    );
+    expect(file('out.ndjson')).toBe([...rows, forEver('{"key":"lines","value":[1,   2]}'), ''].join('\n'));
   });
 
   it('copy text with its media type, and import text that an export has as base64', async () => {

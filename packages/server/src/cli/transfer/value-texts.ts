@@ -12,20 +12,30 @@ const ITEM_DEPTH = 3;
 
 /**
  * Parses a response, but keeps each `value` as the JSON text that was received: the values of a listing's
- * items, or the value of a single entry. Parsing would alter a value: JavaScript moves numeric property names
+ * items and their siblings, or the value of a single entry. Parsing would alter a value: JavaScript moves numeric property names
  * to the front, and drops duplicate names. Other responses are parsed as usual.
  */
 export function parseKeepingRawValues(json: string): unknown {
   const parsed: unknown = JSON.parse(json);
   const { items, value } = (parsed ?? {}) as { items?: unknown; value?: unknown };
-  if (value !== undefined) return { ...(parsed as object), value: extractRawValues(json, 1)[0] };
+  if (value !== undefined) return { ...(parsed as object), value: rawFields(json, 1, 'value')[0] };
   if (!Array.isArray(items)) return parsed;
-  const texts = extractRawValues(json, ITEM_DEPTH);
-  return { ...(parsed as object), items: items.map((item: object, at) => ({ ...item, value: texts[at] })) };
+  const texts = rawFields(json, ITEM_DEPTH, 'value');
+  const siblingTexts = items.some(({ siblings }) => siblings) ? rawFields(json, ITEM_DEPTH, 'siblings') : [];
+  const withRawValues = (item: { readonly siblings?: readonly object[] }, at: number): object => {
+    if (!item.siblings) return { ...item, value: texts[at] };
+    const values = rawFields(siblingTexts[at] ?? '', 2, 'value');
+    return {
+      ...item,
+      value: texts[at],
+      siblings: item.siblings.map((one, index) => ({ ...one, value: values[index] })),
+    };
+  };
+  return { ...(parsed as object), items: items.map(withRawValues) };
 }
 
-/** The text of the `value` of each object at this depth. `json` must be valid JSON. */
-function extractRawValues(json: string, itemDepth: number): (string | undefined)[] {
+/** The text of this field in each object at this depth. `json` must be valid JSON. */
+export function rawFields(json: string, itemDepth: number, field: string): (string | undefined)[] {
   const texts: (string | undefined)[] = [];
   let depth = 0;
   let name = '';
@@ -42,7 +52,7 @@ function extractRawValues(json: string, itemDepth: number): (string | undefined)
       if (depth === itemDepth && valueStart === undefined) name = json.slice(at + 1, closingQuoteAt);
       at = closingQuoteAt;
     } else if (code === COLON) {
-      if (depth === itemDepth && name === 'value') valueStart ??= at + 1;
+      if (depth === itemDepth && name === field) valueStart ??= at + 1;
     } else if (code === COMMA) {
       if (depth === itemDepth) {
         finishValue(at);
