@@ -1,6 +1,6 @@
 # `make run` and `make test` work on a fresh machine. `make help` prints the comments that begin with ##.
 # macOS has GNU Make 3.81, so test/docs/makefile.test.ts allows only forms that it reads.
-SETUP := command -v node > /dev/null || { echo "Install Node.js 20 or newer, with npm." >&2; exit 1; }; node bin/setup.mjs
+SETUP := command -v node > /dev/null || { echo "Install Node.js 26.10 or newer, with npm." >&2; exit 1; }; node bin/setup.mjs
 # With OFFLINE=1, npm uses only its cache, and the tests that would download something are listed as not run.
 ifeq ($(OFFLINE),1)
 export npm_config_offline := true

@@ -18,8 +18,8 @@ const undiciPlugin = {
   resolveId(name) {
     // `require` does not exist in an ESM bundle, nor does `import.meta.url` in a CommonJS one.
     if (isBuiltin(name)) return `\0builtin:${name}`;
-    // Only a `FormData` body needs this module, which would bring in most of undici's `fetch`.
-    return name === '../web/fetch/body.js' ? '\0unused' : null;
+    // Only a `FormData` body needs the first, which would bring in most of undici's `fetch`. `pool.ts` turns off the others.
+    return ['../web/fetch/body.js', './client-h2.js', './parser-h1.js'].includes(name) ? '\0unused' : null;
   },
   load(id) {
     if (id.startsWith('\0builtin:'))

@@ -13,7 +13,7 @@ if (process.platform === 'win32') {
 await import('./bundle-server.mjs');
 
 const root = dirname(import.meta.dirname);
-// For the scripts that run after an install. The build itself needs only Node 20, so a failure is left to `setup.mjs`.
+// For the scripts that run after an install. The build itself runs on the machine's Node, so a failure is left to `setup.mjs`.
 linkNode(root);
 const server = join(root, 'packages/server');
 await writeTesting(join(server, 'dist/testing'));
@@ -39,7 +39,7 @@ async function bundleInto(source, file, format, paths) {
     input: join(root, source),
     platform: 'node',
     external: Object.keys(paths),
-    transform: { target: 'node20' },
+    transform: { target: 'node26' },
   });
   await one.write({ file, format, paths, codeSplitting: false });
   await one.close();

@@ -38,7 +38,7 @@ const manifest = {
   license,
   type,
   sideEffects: false,
-  engines: { node: '>=20' },
+  engines: { node: '>=26.10' },
   // For tools that do not support `exports`.
   main: './client/src/index.js',
   types: './client/src/index.d.ts',

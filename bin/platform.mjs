@@ -21,6 +21,8 @@ export function whyUnsupported({ platform, arch, node, glibc }) {
     return `Meridian runs on Linux and macOS, on x64 and arm64. This machine has ${platform} on ${arch}.`;
   if (platform === 'linux' && !glibc)
     return 'Meridian needs glibc, so it does not run on Alpine or other musl systems. Use Debian or Ubuntu, or "docker compose up --build".';
-  if (Number.parseInt(node, 10) < 20) return `Meridian needs Node 20 or newer, but this is Node ${node}.`;
+  const [major, minor] = node.split('.').map(Number);
+  if (major < 26 || (major === 26 && minor < 10))
+    return `Meridian needs Node 26.10 or newer, but this is Node ${node}.`;
   return undefined;
 }

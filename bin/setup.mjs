@@ -56,7 +56,7 @@ function npm(...args) {
   const directories = process.env.PATH.split(delimiter).filter((directory) => directory !== own);
   const env = { ...process.env, PATH: directories.join(delimiter) };
   const { status, error } = spawnSync('npm', args, { env, stdio: ['ignore', process.stderr, process.stderr] });
-  if (error) fail(`npm does not start (${error.code}). Install Node.js 20 or newer, with npm.`);
+  if (error) fail(`npm does not start (${error.code}). Install Node.js 26.10 or newer, with npm.`);
   if (status !== 0) fail(`"npm ${args.join(' ')}" failed.`);
 }
 

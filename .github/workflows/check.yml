@@ -29,6 +29,6 @@ jobs:
       # This Node only runs the setup, which installs the version in package-lock.json.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: make ${{ matrix.target }}

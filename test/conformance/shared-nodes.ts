@@ -74,9 +74,9 @@ export function describeSharedNodes(
       // A reader that only continues from its last position must find everything.
       const seen = new Map<RecordKey, string>();
       let after = 0 as Sequence;
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         isLast = isOver;
-        for (let isComplete = false; !isComplete; ) {
+        for (let isComplete = false; !isComplete;) {
           const page = await store(2).changes(after, LIMITS);
           for (const { key, record } of page.rows) seen.set(key, textOf(record));
           after = page.upTo;

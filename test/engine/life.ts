@@ -62,11 +62,11 @@ function somePage() {
 /** Reads as a backup does: all rows by key, and then the stream of changes since it began. */
 async function backUp(): Promise<void> {
   let after = store.sequence;
-  for (let from: RecordKey | undefined = FIRST; from && !isOver; ) {
+  for (let from: RecordKey | undefined = FIRST; from && !isOver;) {
     const { rows, isComplete } = await checked.scan(from, BEYOND, somePage());
     from = isComplete ? undefined : (`${rows.at(-1)?.key}\0` as RecordKey);
   }
-  for (let isComplete = false; !isComplete && !isOver; )
+  for (let isComplete = false; !isComplete && !isOver;)
     ({ upTo: after, isComplete } = await checked.changes(after, somePage()));
 }
 

@@ -25,7 +25,7 @@ const askAlone = memoized((hasNewDisk: boolean, ...majority: (Disk | undefined)[
   PROBES.map((unsent) => {
     const disks = [...majority];
     const mail: (readonly [Interned<Question>, number])[] = [];
-    for (let { client, sent } = begin(unsent, unsent.seen, membersOf(disks.length, hasNewDisk), undefined); ; ) {
+    for (let { client, sent } = begin(unsent, unsent.seen, membersOf(disks.length, hasNewDisk), undefined); ;) {
       if (sent) mail.length = 0;
       if (sent) for (const to of sent.to) mail.push([sent.question, to]);
       const [question, to = 0] = mail.shift() ?? [];

@@ -36,7 +36,7 @@ describe.each([
 
   it('is supported', () => {
     const glibc = platform === 'linux' ? '2.36' : undefined;
-    expect(whyUnsupported({ platform, arch, glibc, node: '20.20.2' })).toBeUndefined();
+    expect(whyUnsupported({ platform, arch, glibc, node: '26.10.0' })).toBeUndefined();
   });
 });
 
@@ -44,9 +44,10 @@ it.each([
   [{ platform: 'win32' }, 'WSL'],
   [{ glibc: undefined }, 'Alpine'],
   [{ arch: 's390x' }, 'linux on s390x'],
-  [{ node: '18.19.0' }, 'Node 20 or newer'],
+  [{ node: '24.24.0' }, 'Node 26.10 or newer'],
+  [{ node: '26.9.0' }, 'Node 26.10 or newer'],
 ])('a machine with %o is told about %s', (difference, text) => {
-  expect(whyUnsupported({ platform: 'linux', arch: 'x64', glibc: '2.36', node: '22.1.0', ...difference })).toContain(
+  expect(whyUnsupported({ platform: 'linux', arch: 'x64', glibc: '2.36', node: '27.0.0', ...difference })).toContain(
     text,
   );
 });

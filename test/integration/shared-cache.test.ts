@@ -92,7 +92,7 @@ describe.each([
     await put(writer, 'new');
     const writtenAtMs = performance.now();
     writer.isCut = false;
-    for (let startedAtMs = writtenAtMs; startedAtMs < writtenAtMs + COMMIT_LAG_MS_MAX + 200; ) {
+    for (let startedAtMs = writtenAtMs; startedAtMs < writtenAtMs + COMMIT_LAG_MS_MAX + 200;) {
       expect(await read(writer)).toBe('new');
       startedAtMs = performance.now();
       const seen = await read(other);

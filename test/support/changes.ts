@@ -22,7 +22,7 @@ const PAGE_SIZE = 1_000;
 /** Reads everything in the store of a node with `/replicate/changes`. */
 export async function contentsOf(url: string): Promise<StoreContents> {
   const records = new Map<string, PortableRecord>();
-  for (let since = 0; ; ) {
+  for (let since = 0; ;) {
     const { status, body } = await ask(`${url}/replicate/changes?since=${since}&limit=${PAGE_SIZE}`);
     if (status !== 200) throw new Error(`/replicate/changes answers ${status}`);
     const page = body as unknown as Page;

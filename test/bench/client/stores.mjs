@@ -44,7 +44,7 @@ const CONNECT = {
 /** etcd's fastest safe method: reads at one member, and writes if the revisions are unchanged. */
 async function changeInEtcd({ kv }, names, change) {
   const keys = names.map((name) => Buffer.from(name));
-  for (let hasSucceeded = false; !hasSucceeded; ) {
+  for (let hasSucceeded = false; !hasSucceeded;) {
     const ranges = keys.map((key) => ({ key, serializable: true }));
     const read =
       keys.length === 1

@@ -57,7 +57,7 @@ async function sizeFigures(demo: Demo, { name, bytes, size: target }: Size): Pro
   const random = new SeededRandom(bytes);
   const url = demo.url[FIRST];
   let written = 0;
-  for (let at = 0; written < WRITTEN_BYTES; ) {
+  for (let at = 0; written < WRITTEN_BYTES;) {
     const values = Array.from({ length: Math.ceil(100_000 / bytes) }, () => envelopeOf(bytes, random));
     const operations = values.map((envelope) => `{"op":"put","key":"order-${at++}",${envelope.slice(1)}`);
     await http.send('POST', `${url}/kv/batch`, `{"operations":[${operations.join(',')}]}`);

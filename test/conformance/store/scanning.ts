@@ -65,7 +65,7 @@ export function describeScanning(subject: StoreUnderTest): void {
         for (const rowsMax of [1, 3, 10, 100]) {
           const found: string[] = [];
           let [from, to] = [FIRST, LAST];
-          for (let isComplete = false; !isComplete; ) {
+          for (let isComplete = false; !isComplete;) {
             const page = await subject.store.scan(
               from,
               to,

@@ -14,7 +14,7 @@ it('a store of release 0.5.0 is repaired, although a start was killed at any of 
   onTestFinished(() => rm(directory, { recursive: true }));
   unpackAffectedStores(directory);
   let syncs = 0;
-  for (let isKilled = true; isKilled; ) {
+  for (let isKilled = true; isKilled;) {
     const path = join(directory, String(++syncs));
     await cp(join(directory, 'affected'), path, { recursive: true });
     const inject = `inject=fdatasync:signal=KILL:when=${syncs}`;

@@ -153,7 +153,7 @@ describe('a cluster with an embedded region, one with two nodes on PostgreSQL an
 
   /** Increments with compare-and-set, and retries until it succeeds. */
   async function add(node: Node, times: number): Promise<void> {
-    for (let added = 0; added < times; ) {
+    for (let added = 0; added < times;) {
       const before = await ask(exact(node, 'count'));
       const response = await put(exact(node, 'count'), Number(before.body?.value) + 1, { 'if-match': etagOf(before) });
       expect([200, 412]).toContain(response.status);

@@ -12,7 +12,7 @@ import {
 } from '../../support/installed-packages.ts';
 import { describeFrameworks } from './frameworks.testing.ts';
 import { demoFrom } from './installed-demo.testing.ts';
-import { itRunsOnOlderNodes } from './older-nodes.testing.ts';
+import { itRunsOnOldestNode } from './oldest-node.testing.ts';
 
 let directory: string;
 let repository: string;
@@ -35,5 +35,5 @@ it('the package runs the demo, from a git URL and with the Node of the checkout'
   });
 });
 
-itRunsOnOlderNodes(() => join(project, 'node_modules/.bin/meridian'));
+itRunsOnOldestNode(() => join(project, 'node_modules/.bin/meridian'));
 describeFrameworks(() => project);

@@ -133,7 +133,7 @@ export class Application {
     const { time } = this.#cluster;
     const shown = () => new Map([...watcher.keys].map((key) => [key, this.#expected[mode].get(key) ?? 'a value']));
     await this.#insist(what, () => watcher.connect(node));
-    for (const endMs = time.nowMs + patienceMs; time.nowMs < endMs && this.#fault(what, mode, shown()); )
+    for (const endMs = time.nowMs + patienceMs; time.nowMs < endMs && this.#fault(what, mode, shown());)
       await time.sleep(RETRY_MS);
     watcher.leave();
     this.#compare(what, mode, shown());

@@ -26,7 +26,7 @@ export function localReadChanges({ cluster, trace, tell, workloads }: Run, rando
 
   return {
     async run() {
-      for (let restMs = 0; strong.length > 0; ) {
+      for (let restMs = 0; strong.length > 0;) {
         await cluster.time.sleep(random.between(100, 500 + restMs));
         if (isOver) return;
         const setting = random.pick(SETTINGS);

@@ -47,7 +47,7 @@ export function responseIn(bytes: Buffer): Response | undefined {
 /** `undefined` until the last chunk has arrived. */
 function joinChunks(bytes: Buffer): Buffer | undefined {
   const chunks: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const start = bytes.indexOf('\r\n', at) + 2;
     const length = Number.parseInt(bytes.toString('latin1', at, start), 16);
     if (length === 0) return Buffer.concat(chunks);

@@ -13,7 +13,6 @@ export function simulatedCompressor(clock: Clock, level: number): Compressor {
   const whenDone = <Result>(bytes: number, result: Result): Result | Promise<Result> =>
     bytes <= AT_ONCE_BYTES_MAX ? result : new Promise((resolve) => void clock.timer(THREAD_MS, () => resolve(result)));
   return {
-    codings: ['zstd'],
     compress: (bytes) => whenDone(bytes.length, zstd(bytes)),
     decompressUpload: expand,
     decompress: (frames) =>

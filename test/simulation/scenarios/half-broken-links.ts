@@ -101,7 +101,7 @@ function besideLateNode(play: (cluster: TestCluster) => Promise<void>): Promise<
   const staged = async (cluster: TestCluster): Promise<void> => {
     const { simulated, time } = cluster;
     simulated.network.heldUntil = (from, to) => (from === 'us-3' || to === 'us-3' ? time.sleep(100) : undefined);
-    for (const endMs = time.nowMs + 5_000; time.nowMs < endMs; )
+    for (const endMs = time.nowMs + 5_000; time.nowMs < endMs;)
       await Promise.all(['us-1', 'us-2', 'us-3'].map((node) => strongIncrement(cluster, node)));
     await play(cluster);
   };

@@ -87,7 +87,7 @@ export function removalMakesNoReplicaBehind(): Promise<void> {
       await cluster.put('us-1', 'key', 'old');
       await deleteKey(cluster, 'us-1', 'key');
       await cluster.time.sleep(300);
-      for (const endMs = cluster.time.nowMs + REMOVAL_MS; cluster.time.nowMs < endMs; )
+      for (const endMs = cluster.time.nowMs + REMOVAL_MS; cluster.time.nowMs < endMs;)
         deepStrictEqual(await seenAt(cluster, 'eu-1'), everywhere('current'));
       deepStrictEqual(
         (await replicasAt(cluster, 'eu-1')).map(({ copy }) => copy?.clock),

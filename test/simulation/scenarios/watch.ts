@@ -284,7 +284,7 @@ export function busyKeyIsFresh(): Promise<void> {
     await createStrong(cluster);
     const follower = await new Follower().connect(cluster, 'eu-1', 'exact');
     await cluster.settle();
-    for (const endMs = cluster.time.nowMs + 8_000; cluster.time.nowMs < endMs; ) await transact(cluster, 'us-1', 'new');
+    for (const endMs = cluster.time.nowMs + 8_000; cluster.time.nowMs < endMs;) await transact(cluster, 'us-1', 'new');
     deepStrictEqual(follower.stalenessMs < 3_000, true);
   });
 }

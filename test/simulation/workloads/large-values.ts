@@ -138,7 +138,7 @@ export class LargeValueWorkload implements Workload {
     if (isCalm && workloads.length === 1 && wires.bytes > bytesMax)
       throw new InvariantBroken(19, `${wires.bytes} bytes have crossed, where ${Math.round(bytesMax)} are enough`);
     // After faults, stores may still have to be compared.
-    for (const endMs = time.nowMs + (isCalm ? 0 : recoveryMsOf(cluster)); workloads.length === 1; ) {
+    for (const endMs = time.nowMs + (isCalm ? 0 : recoveryMsOf(cluster)); workloads.length === 1;) {
       const before = wires.bytes;
       await time.sleep(QUIET_MS);
       if (wires.bytes - before <= idleBytesIn(QUIET_MS)) break;

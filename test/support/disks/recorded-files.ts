@@ -111,7 +111,7 @@ function changed(synced: Buffer, changes: readonly FileChange[], journaledUpTo: 
     }
     const end = change.offset + change.bytes.length;
     if (isJournaled) length = Math.max(length, end);
-    for (let from = change.offset; from < end; ) {
+    for (let from = change.offset; from < end;) {
       const sector = Math.floor(from / SECTOR_BYTES);
       const to = Math.min(end, (sector + 1) * SECTOR_BYTES);
       const count = kept.get(sector) ?? writes(changes.length);

@@ -171,7 +171,7 @@ class Lock {
   async acquire(waitMs: number, signal: AbortSignal | undefined): Promise<number> {
     const waitedMs = stopwatch();
     let failingForMs: (() => number) | undefined;
-    for (let hasResponded = false; ; ) {
+    for (let hasResponded = false; ;) {
       try {
         signal?.throwIfAborted();
         const fence = await this.#tryAcquire(signal);

@@ -14,7 +14,7 @@ export async function* pagesOf<Value>(
   read: (listing: Listing) => Promise<ListPage<Value>>,
 ): AsyncGenerator<ListPage<Value>, void, void> {
   let lastKey: string | undefined;
-  for (let listing = initialListing; listing.maxItems > 0; ) {
+  for (let listing = initialListing; listing.maxItems > 0;) {
     let page: ListPage<Value>;
     try {
       page = await read(listing);

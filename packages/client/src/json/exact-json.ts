@@ -2,7 +2,7 @@
 
 import { endOfString, parseJson } from './parse-json.ts';
 
-/** A number that keeps its JSON source text. Where available (Node 22 and newer browsers), `JSON.rawJSON` is used instead. */
+/** A number that keeps its JSON source text. Where available (Node and newer browsers), `JSON.rawJSON` is used instead. */
 export class ExactNumber {
   readonly rawJSON: string;
 
@@ -72,7 +72,7 @@ function mayHaveRoundedInteger(text: string): boolean {
 
 /**
  * Like `JSON.parse`, but serializing the result reproduces numbers as they were in the source: `1.0`, `1e400`,
- * `12345678901234567890`. On platforms without `JSON.rawJSON`, such as Node 20, only the client's own calls serialize them that
+ * `12345678901234567890`. On platforms without `JSON.rawJSON`, such as older browsers, only the client's own calls serialize them that
  * way.
  */
 export function parseExact(text: string): unknown {

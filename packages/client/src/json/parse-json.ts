@@ -31,7 +31,7 @@ export function parseWithPlainNames(text: string, reviver?: Reviver): unknown {
   const marker = `${Math.random()}:`;
   const names = new Map<string, string>();
   let [rewrittenText, copiedUpTo] = ['', 0];
-  for (let start = text.indexOf('"'); start >= 0; ) {
+  for (let start = text.indexOf('"'); start >= 0;) {
     const end = endOfString(text, start + 1);
     const source = text.slice(start, end);
     BLANKS_AND_COLON.lastIndex = end;

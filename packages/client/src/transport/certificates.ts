@@ -22,7 +22,7 @@ export function getOrCreateCertificates({ ca, clientCertificate }: TlsOptions): 
   const tls = globalThis.process?.getBuiltinModule?.('node:tls');
   if (!tls)
     throw new TypeError(
-      '`ca` and `clientCertificate` need Node 20.16 or newer. Browsers only trust their installed certificates: there, install yours and leave both options out.',
+      '`ca` and `clientCertificate` need Node, Bun or Deno. Browsers only trust their installed certificates: there, install yours and leave both options out.',
     );
   const caCertificates = ca === undefined ? undefined : ([ca].flat() as readonly string[]);
   if (caCertificates?.every((text) => String(text).includes(PEM_CERTIFICATE_START)) === false)

@@ -6,13 +6,8 @@ const DECODERS = { zstd: 'zstdDecompress', gzip: 'gunzip', br: 'brotliDecompress
 /** A larger body is decompressed off the main thread. */
 const SYNC_BYTES_MAX = 64 * 1024;
 
-let acceptEncoding: string | undefined;
-
 /** The value of `Accept-Encoding`. */
-export function acceptedCodings(): string {
-  acceptEncoding ??= process.versions.zstd ? 'zstd, gzip' : 'gzip';
-  return acceptEncoding;
-}
+export const ACCEPTED_CODINGS = 'zstd, gzip';
 
 /** The response with its body decompressed. The promise rejects if the body is corrupt. */
 export function decoded(response: HttpResponse): HttpResponse | Promise<HttpResponse> {

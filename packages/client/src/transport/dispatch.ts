@@ -2,7 +2,7 @@
 
 import type { Dispatcher } from 'undici';
 import type { HttpResponse } from '../http/messages.ts';
-import { acceptedCodings, decoded } from './content-codings.ts';
+import { ACCEPTED_CODINGS, decoded } from './content-codings.ts';
 import { failureOf } from './fetch-failures.ts';
 import type { Connections } from './pool.ts';
 import { abortError, type Exchange, NoResponse, type OutgoingRequest } from './transport.ts';
@@ -11,7 +11,7 @@ import { abortError, type Exchange, NoResponse, type OutgoingRequest } from './t
 export function dispatch(connections: Connections, prefix: string, request: OutgoingRequest): Exchange {
   const { method, target, headers, body = null } = request;
   // A proxy that compresses a body holds back its parts.
-  headers['accept-encoding'] = request.onPart || request.isStream ? 'identity' : acceptedCodings();
+  headers['accept-encoding'] = request.onPart || request.isStream ? 'identity' : ACCEPTED_CODINGS;
   // The same header that `fetch` sends. Some firewalls reject a request without it.
   headers['user-agent'] = 'node';
   const handler = new Handler(request);
@@ -20,34 +20,28 @@ export function dispatch(connections: Connections, prefix: string, request: Outg
   return handler;
 }
 
-/** Joins the values of a repeated header. @param raw names and values in turn */
-export function headerFieldsOf(raw: readonly Buffer[]): ReadonlyMap<string, string> {
-  const fields = new Map<string, string>();
-  for (let at = 0; at < raw.length; at += 2) {
-    const name = (raw[at] as Buffer).toString('latin1').toLowerCase();
-    const value = (raw[at + 1] as Buffer).toString('latin1');
-    fields.set(name, fields.has(name) ? `${fields.get(name)}, ${value}` : value);
-  }
-  return fields;
-}
+type Controller = Dispatcher.DispatchController;
+type HeaderFields = Readonly<Record<string, string | string[] | undefined>>;
 
 class ResponseHeaders {
-  readonly #fields: ReadonlyMap<string, string>;
+  readonly #fields: HeaderFields;
 
-  constructor(raw: readonly Buffer[]) {
-    this.#fields = headerFieldsOf(raw);
+  constructor(fields: HeaderFields) {
+    this.#fields = fields;
   }
 
+  /** Joins the values of a repeated header. */
   get(name: string): string | null {
-    return this.#fields.get(name) ?? null;
+    const value = this.#fields[name] ?? null;
+    return Array.isArray(value) ? value.join(', ') : value;
   }
 
   has(name: string): boolean {
-    return this.#fields.has(name);
+    return this.#fields[name] !== undefined;
   }
 }
 
-class Handler implements Exchange, Dispatcher.DispatchHandlers {
+class Handler implements Exchange, Dispatcher.DispatchHandler {
   readonly response: Promise<HttpResponse>;
   readonly #isStream: boolean;
   readonly #onHead: OutgoingRequest['onHead'];
@@ -57,7 +51,7 @@ class Handler implements Exchange, Dispatcher.DispatchHandlers {
   #resolve: (httpResponse: HttpResponse) => void = () => {};
   #reject: (failure: NoResponse) => void = () => {};
   /** Set just before the request is written to a connection. */
-  #abortConnection: ((reason: Error) => void) | undefined;
+  #controller: Controller | undefined;
   #abortError: Error | undefined;
   #status = 0;
   #headers: ResponseHeaders | undefined;
@@ -74,52 +68,48 @@ class Handler implements Exchange, Dispatcher.DispatchHandlers {
 
   abort(): void {
     this.#abortError = abortError();
-    this.onError(this.#abortError);
-    this.#abortConnection?.(this.#abortError);
+    this.#fail(this.#abortError);
+    this.#controller?.abort(this.#abortError);
   }
 
-  onConnect(abort: (reason: Error) => void): void {
-    if (this.#abortError) abort(this.#abortError);
-    else this.#abortConnection = abort;
+  onRequestStart(controller: Controller): void {
+    if (this.#abortError) controller.abort(this.#abortError);
+    else this.#controller = controller;
   }
 
-  onHeaders(status: number, raw: readonly Buffer[], resume: () => void): boolean {
-    if (status < 200) return true;
+  onResponseStart(controller: Controller, status: number, fields: HeaderFields): void {
+    if (status < 200) return;
     if (status > 599)
-      this.onError(
+      this.#fail(
         new RangeError(`the response has the invalid HTTP status ${status}. Check the endpoint and any proxy`),
       );
-    const headers = new ResponseHeaders(raw);
+    const headers = new ResponseHeaders(fields);
     this.#status = status;
     this.#headers = headers;
     if (status !== 200 || headers.has('content-encoding')) this.#onPart = undefined;
     this.#onHead(Number(headers.get('content-length') ?? 0));
     if (this.#isStream && status === 200) {
       const stream = new ReadableStream<Uint8Array>({
-        start: (controller) => {
-          this.#stream = controller;
+        start: (streamController) => {
+          this.#stream = streamController;
         },
-        pull: resume,
+        pull: () => controller.resume(),
         cancel: () => this.abort(),
       });
       this.#resolve({ status, headers, bytes: new Uint8Array(), stream });
     }
-    return true;
   }
 
-  /** Returns `false` to pause the connection until the stream's reader pulls. */
-  onData(part: Uint8Array): boolean {
+  onResponseData(controller: Controller, part: Uint8Array): void {
     if (this.#stream) {
       // `resume` delivers an empty part if no data is waiting. Pausing for that would spin forever.
       if (part.length > 0) this.#stream.enqueue(part);
-      return (this.#stream.desiredSize ?? 0) > 0;
-    }
-    if (this.#onPart) this.#onPart(part, this.#headers as ResponseHeaders);
+      if ((this.#stream.desiredSize ?? 0) <= 0) controller.pause();
+    } else if (this.#onPart) this.#onPart(part, this.#headers as ResponseHeaders);
     else this.#chunks.push(part);
-    return true;
   }
 
-  onComplete(): void {
+  onResponseEnd(): void {
     if (this.#stream) {
       this.#stream.close();
       return;
@@ -127,12 +117,16 @@ class Handler implements Exchange, Dispatcher.DispatchHandlers {
     const [status, headers, chunks] = [this.#status, this.#headers as ResponseHeaders, this.#chunks];
     const bytes = chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks);
     const response = decoded({ status, headers, bytes });
-    if (response instanceof Promise) response.then(this.#resolve, (error: unknown) => this.onError(error));
+    if (response instanceof Promise) response.then(this.#resolve, (error: unknown) => this.#fail(error));
     else this.#resolve(response);
   }
 
-  onError(error: unknown): void {
+  onResponseError(_controller: Controller, error: Error): void {
+    this.#fail(error);
+  }
+
+  #fail(error: unknown): void {
     this.#stream?.error(error);
-    this.#reject(new NoResponse(failureOf(error, this.#abortConnection !== undefined), error));
+    this.#reject(new NoResponse(failureOf(error, this.#controller !== undefined), error));
   }
 }

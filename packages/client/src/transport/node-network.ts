@@ -15,7 +15,7 @@ import type { Exchange, Network, NoResponse, OutgoingRequest, Transport } from '
 const pools = new BoundedMap<string, Pool>(1_000);
 
 export function defaultNetwork(certificates: Certificates | undefined, sharesRequests: boolean): Network {
-  // The build gets Node's modules through this function, which Node has since 20.16.
+  // The build gets Node's modules through this function, which a test environment that replaces `process` may lack.
   if (typeof globalThis.process?.getBuiltinModule !== 'function') return fetchNetwork();
   return new NodeNetwork(certificates, sharesRequests);
 }

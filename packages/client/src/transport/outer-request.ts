@@ -11,7 +11,7 @@ import {
 import { problemOf } from '../api/errors.ts';
 import { isClosingNotice } from '../http/endings.ts';
 import type { HttpResponse } from '../http/messages.ts';
-import { acceptedCodings, decoded } from './content-codings.ts';
+import { ACCEPTED_CODINGS, decoded } from './content-codings.ts';
 import { failureOf } from './fetch-failures.ts';
 import { type FrameListener, FrameReader, malformedError } from './frame-reader.ts';
 import { offersSharing, type SharingSupport } from './sharing-support.ts';
@@ -195,7 +195,7 @@ export class OuterRequest implements FrameListener {
 
 function toInnerRequest({ request: { method, headers, body }, innerTarget }: SharedCall): InnerRequest {
   const { authorization: _outer, ...own } = headers;
-  if (method === 'GET') own['accept-encoding'] = acceptedCodings();
+  if (method === 'GET') own['accept-encoding'] = ACCEPTED_CODINGS;
   return body === undefined ? [method, innerTarget, own] : [method, innerTarget, own, body as string];
 }
 

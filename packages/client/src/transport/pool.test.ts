@@ -47,7 +47,8 @@ it('requests are held only after a pause, and keep their order over a second one
   const { pool } = await usedPool();
   const order: number[] = [];
   // undici rejects a request without a path at once.
-  const send = (at: number) => pool.dispatch({ method: 'GET', path: '' }, { onError: () => void order.push(at) });
+  const send = (at: number) =>
+    pool.dispatch({ method: 'GET', path: '' }, { onResponseError: () => void order.push(at) });
   vi.useFakeTimers({ toFake: ['Date'] });
   for (const [at, pauseMs] of [0, 2_000, 2_000].entries()) {
     vi.setSystemTime(Date.now() + pauseMs);

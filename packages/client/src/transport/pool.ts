@@ -9,14 +9,21 @@ import { newUndiciPool } from './undici.cjs';
 
 /**
  * HTTP/1.1 only: a proxy may close an HTTP/2 connection with requests in flight, and undici does not report
- * which of them were processed. Timeouts are disabled because the client enforces its own.
+ * which of them were processed. Timeouts are disabled because the client enforces its own. The build leaves out
+ * HTTP/2 and Milo, undici's experimental parser.
  */
-const SETTINGS = { allowH2: false, keepAliveMaxTimeout: IDLE_MS_MAX, headersTimeout: 0, bodyTimeout: 0 };
+const SETTINGS = {
+  allowH2: false,
+  useMilo: false,
+  keepAliveMaxTimeout: IDLE_MS_MAX,
+  headersTimeout: 0,
+  bodyTimeout: 0,
+};
 /** After this time without a request, the process may have been frozen, as serverless functions are. */
 const MAY_BE_FROZEN_AFTER_MS = 1_000;
 
 export interface Connections {
-  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandlers): void;
+  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): void;
 }
 
 let isInSandbox: boolean | undefined;
@@ -73,7 +80,7 @@ export class Pool implements Connections {
     },
   };
 
-  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandlers): void {
+  dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): void {
     if (isUnderTest()) {
       this.singleUse.dispatch(options, handler);
       return;

@@ -33,7 +33,7 @@ export function computeDeltaFromSums(encoded: Uint8Array, target: Uint8Array, ha
   const blocks = new Map(sums.map((sum, block) => [sum, block] as const).reverse());
   const writer = new DeltaWriter(target);
   const lastAt = sums.length === 0 ? -1 : target.length - blockBytes;
-  for (let at = 0; at <= lastAt; ) {
+  for (let at = 0; at <= lastAt;) {
     const match = findBlock(blocks, blockBytes, target, at);
     if (!match) {
       // The search skips increasingly far ahead, so unrelated values cost little.

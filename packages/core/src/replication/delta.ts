@@ -23,7 +23,7 @@ export function computeDelta(base: Uint8Array, target: Uint8Array, hash: Hash): 
   /** The last match's offset in the base minus its offset in the target. After an in-place change, the next match has the same shift. */
   let shift = 0;
   let misses = 0;
-  for (let at = 0; at + MATCH_BYTES_MIN <= target.length; ) {
+  for (let at = 0; at + MATCH_BYTES_MIN <= target.length;) {
     let from = at + shift;
     let length = commonLength(base, from, target, at);
     if (length < MATCH_BYTES_MIN) {

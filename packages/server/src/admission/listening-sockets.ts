@@ -23,7 +23,7 @@ interface ListenAddress {
  * Makes a server listen on one port with several sockets. Node.js accepts one connection per socket per event loop
  * iteration, and iterations are long on a busy node. With one socket, new clients and health checks would wait in the
  * kernel's backlog, where they can be neither served nor rejected. Only Linux balances connections across such sockets
- * (`SO_REUSEPORT`), so other platforms, and Node.js 20, use a single socket.
+ * (`SO_REUSEPORT`), so other platforms use a single socket.
  */
 export class ListeningSockets {
   readonly #server: Server;
@@ -51,8 +51,6 @@ export class ListeningSockets {
         );
       } catch (error) {
         this.#extraListeners.pop();
-        // Node.js before 22.12 ignores `reusePort`, so the first socket holds the port exclusively.
-        if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') break;
         throw error;
       }
       extraListener.on('error', (error) => this.#server.emit('error', error));

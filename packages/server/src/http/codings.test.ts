@@ -6,7 +6,6 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { chooseResponseCoding } from './codings.ts';
 import { openHttp } from './http.testing.ts';
 
-const CODINGS = ['zstd', 'gzip'] as const;
 const LONG = { text: 'one of many words '.repeat(500) };
 const BOMB_BYTES = 64 * 1024 * 1024;
 
@@ -27,14 +26,14 @@ describe('the coding of a response', () => {
     ['', undefined],
     [undefined, undefined],
   ])('for "%s" is %s', (accept, coding) => {
-    expect(chooseResponseCoding(CODINGS, accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
+    expect(chooseResponseCoding(accept, 'Content-Type: text/plain\r\n', 100_000)).toBe(coding);
   });
 
   it('is none for what is short or compressed already', () => {
-    expect(chooseResponseCoding(CODINGS, 'gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
-    expect(chooseResponseCoding(CODINGS, 'gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
+    expect(chooseResponseCoding('gzip, zstd', 'Content-Type: text/plain\r\n', 100)).toBeUndefined();
+    expect(chooseResponseCoding('gzip', 'Content-Type: text/plain\r\n', 4_000)).toBeUndefined();
     expect(
-      chooseResponseCoding(CODINGS, 'gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000),
+      chooseResponseCoding('gzip, zstd', 'X-Request-Id: a\r\nContent-Type: image/png\r\n', 100_000),
     ).toBeUndefined();
   });
 });

@@ -10,6 +10,8 @@ import type { Coding } from '../ports/compressor.ts';
  */
 const BYTES_MIN: Readonly<Record<Coding, number>> = { zstd: 2 * 1024, gzip: 16 * 1024 };
 export const COMPRESSED_BYTES_MIN = BYTES_MIN.zstd;
+/** The supported codings, best first. */
+export const CODINGS = ['zstd', 'gzip'] as const;
 const CONTENT_TYPE_LINE = /^Content-Type: (.*)/im;
 const WEIGHT = /;\s*q\s*=\s*([^;\s]*)/;
 
@@ -39,9 +41,7 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
   const weightOf = (coding: Coding): number => weights.get(coding) ?? weights.get('*') ?? 0;
   // A header that does not list `identity` allows it, as the last choice.
   const uncompressedWeight = weights.get('identity') ?? weights.get('*');
-  const codings = (['zstd', 'gzip'] as const).filter(
-    (one) => weightOf(one) > 0 && weightOf(one) >= (uncompressedWeight ?? 0),
-  );
+  const codings = CODINGS.filter((one) => weightOf(one) > 0 && weightOf(one) >= (uncompressedWeight ?? 0));
   return {
     codings: codings.sort((one, other) => weightOf(other) - weightOf(one)),
     needsCoding: uncompressedWeight === 0,
@@ -49,35 +49,28 @@ function parseAcceptEncoding(header: string): AcceptedCodings {
 }
 
 /**
- * Chooses one of `codings`, those that this node supports, for a response with these header lines and this size.
+ * Chooses the coding of a response with these header lines and this size.
  * `accept` is the request's `Accept-Encoding`. Returns `undefined` for no compression.
  */
-export function chooseResponseCoding(
-  codings: readonly Coding[],
-  accept: string | undefined,
-  headers: string,
-  bytes: number,
-): Coding | undefined {
+export function chooseResponseCoding(accept: string | undefined, headers: string, bytes: number): Coding | undefined {
   // A short response is compressed only if the client insists, with a weight such as `identity;q=0`, hence the `=`.
   if (accept === undefined || (bytes < BYTES_MIN.zstd && !accept.includes('='))) return undefined;
   const acceptedByClient = parseAcceptedCodings(accept);
   if (!acceptedByClient.needsCoding && isCompressedType(CONTENT_TYPE_LINE.exec(headers)?.[1] ?? '')) return undefined;
-  return acceptedByClient.codings.find(
-    (one) => codings.includes(one) && (acceptedByClient.needsCoding || bytes >= BYTES_MIN[one]),
-  );
+  return acceptedByClient.codings.find((one) => acceptedByClient.needsCoding || bytes >= BYTES_MIN[one]);
 }
 
 /**
- * The entry of `codings` that a `Content-Encoding` header names, or `undefined` for an uncompressed body.
+ * The coding that a `Content-Encoding` header names, or `undefined` for an uncompressed body.
  * @throws UNSUPPORTED_MEDIA_TYPE
  */
-export function parseContentEncoding(codings: readonly Coding[], header: string): Coding | undefined {
+export function parseContentEncoding(header: string): Coding | undefined {
   const name = header.trim().toLowerCase();
   if (name === '' || name === 'identity') return undefined;
-  const coding = name === 'x-gzip' ? 'gzip' : codings.find((known) => known === name);
+  const coding = name === 'x-gzip' ? 'gzip' : CODINGS.find((known) => known === name);
   if (coding) return coding;
   throw new MeridianError(
     'UNSUPPORTED_MEDIA_TYPE',
-    `Bodies can be compressed with ${codings.join(' or ')} only. Send the body uncompressed, and without "Content-Encoding".`,
+    `Bodies can be compressed with ${CODINGS.join(' or ')} only. Send the body uncompressed, and without "Content-Encoding".`,
   );
 }

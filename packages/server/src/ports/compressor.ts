@@ -5,8 +5,6 @@ export type Coding = 'zstd' | 'gzip';
 
 /** Compresses and decompresses bytes. Small inputs are processed synchronously, and large inputs in the background. */
 export interface Compressor {
-  /** The codings available for compression, best first. Node 20 cannot compress with zstd, but can `decompress`. */
-  readonly codings: readonly Coding[];
   /** `undefined` if too much work is already queued. */
   compress(bytes: Uint8Array, coding: Coding): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Decompresses a client's bytes, and stops as soon as the output exceeds `bytesMax`. */

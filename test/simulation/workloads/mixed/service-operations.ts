@@ -278,7 +278,7 @@ export function deleteListed(keys: readonly string[], draftOf: (key: string) => 
 
 /** A page ends early if its time runs out. */
 async function untilLastPage(read: (cursor: string | undefined) => Promise<string | undefined>): Promise<void> {
-  for (let cursor = await read(undefined); cursor !== undefined; ) cursor = await read(cursor);
+  for (let cursor = await read(undefined); cursor !== undefined;) cursor = await read(cursor);
 }
 
 export function deletePage({ namespace, key, other, prefix }: Target & Pick<Choice, 'other' | 'prefix'>): Operation {

@@ -21,7 +21,7 @@ function searchedMoves(affinity: Affinity, owner: Uint16Array, isSource: IsOne, 
   );
   const distance = stores.map((store) => (isSource(store) ? 0 : Infinity));
   const via = stores.map(() => -1);
-  for (let hasChanged = true; hasChanged; ) {
+  for (let hasChanged = true; hasChanged;) {
     hasChanged = false;
     for (const from of stores)
       for (const to of stores) {

@@ -152,7 +152,7 @@ function decodePage(bytes: Uint8Array): readonly CrdtEntry[] {
   const laterPaths = readText(reader);
   const changes: CrdtEntry[] = [];
   let incarnation: Incarnation | undefined;
-  for (let pathAt = 0; changes.length < summary.changes; ) {
+  for (let pathAt = 0; changes.length < summary.changes;) {
     const flags = reader.uint8();
     if (flags === INCARNATION || flags === NO_INCARNATION) {
       incarnation = flags === INCARNATION ? readIncarnation(reader) : undefined;

@@ -66,7 +66,7 @@ interface Difference {
 function alignedPages(own: readonly CrdtPage[], theirs: readonly CrdtPage[]): readonly (CrdtPage | Difference)[] {
   const sections: (CrdtPage | Difference)[] = [];
   let currentRun: Difference | undefined;
-  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
+  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length;) {
     const [one, other] = [own[ownAt], theirs[theirsAt]];
     if (one && other && sameBytes(one.bytes, other.bytes)) {
       sections.push(one);
@@ -97,7 +97,7 @@ function* paired(
   own: readonly CrdtEntry[],
   theirs: readonly CrdtEntry[],
 ): Generator<readonly [CrdtEntry | undefined, CrdtEntry | undefined]> {
-  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length; ) {
+  for (let ownAt = 0, theirsAt = 0; ownAt < own.length || theirsAt < theirs.length;) {
     const [one, other] = [own[ownAt], theirs[theirsAt]];
     const order = one && other ? compareChanges(one, other) : one ? -1 : 1;
     yield [order <= 0 ? one : undefined, order >= 0 ? other : undefined];

@@ -37,7 +37,7 @@ export function childNameInPath(parent: Path, path: Path): QuotedName {
  */
 export function parseFieldPath(path: Path): readonly string[] {
   const names: string[] = [];
-  for (let parent = path.slice(0, 1); parent.length < path.length; ) {
+  for (let parent = path.slice(0, 1); parent.length < path.length;) {
     const name = childNameInPath(parent, path);
     names.push(JSON.parse(name) as string);
     parent += name;

@@ -1,6 +1,5 @@
 import querystring from 'node:querystring';
 import type { SendToAlertReceiver } from '../../ports/alerts.ts';
-import { withTimeout } from '../system/with-timeout.ts';
 
 const RESPONSE_MS_MAX = 10_000;
 
@@ -13,8 +12,9 @@ export function createReceiverCaller(url: string, responseMsMax = RESPONSE_MS_MA
       headers: { ...(message && { 'content-type': 'application/json' }), ...(authorization && { authorization }) },
       // After a redirect, `fetch` may send a GET without the message, and the response would appear successful.
       redirect: 'manual',
+      signal: AbortSignal.any([stop, AbortSignal.timeout(responseMsMax)]),
     };
-    const status = await withTimeout(responseMsMax, stop, (signal) => statusOf(href, { ...request, signal }));
+    const status = await statusOf(href, request);
     if (status < 200 || status > 299)
       throw new Error(`the alert receiver responded with HTTP status ${status}; check its URL and credentials`);
   };

@@ -155,7 +155,7 @@ class DirectoryTarget implements BackupTarget {
       const handle = await open(partialPath, 'wx', this.#directoryMode & 0o666);
       try {
         // `writeFile` needs one event loop iteration per 512 KiB, which is slow on a busy node.
-        for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at)).bytesWritten;
+        for (let at = 0; at < bytes.length;) at += (await handle.write(bytes, at)).bytesWritten;
         await handle.sync();
       } finally {
         await handle.close();

@@ -1,19 +1,23 @@
+import { zstdCompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { compress, expand, hasZstd, withoutEmptyFrame } from './codings.ts';
+import { compress, expand } from './codings.ts';
 
-const EMPTY_FRAME = Buffer.from('28b52ffd2000010000', 'hex');
 const TEXT = Buffer.from('some text');
-const padded = (bytes: Uint8Array) => Buffer.concat([bytes, EMPTY_FRAME]);
+const FRAME = compress(TEXT, 'zstd');
 
-it('leaves an empty frame alone if nothing precedes it', () => {
-  expect([withoutEmptyFrame(EMPTY_FRAME), withoutEmptyFrame(padded(TEXT))]).toEqual([EMPTY_FRAME, TEXT]);
+it('reads all frames of zstd', () => {
+  expect(expand(Buffer.concat([FRAME, zstdCompressSync(''), FRAME]), 'zstd', 100)).toEqual(Buffer.concat([TEXT, TEXT]));
 });
 
-it.runIf(hasZstd)('tolerates an appended empty frame only after zstd', () => {
-  expect(expand(padded(compress(TEXT, 'zstd')), 'zstd', 100)).toEqual(TEXT);
-  expect(expand(padded(compress(TEXT, 'gzip')), 'gzip', 100)).toBe('damaged');
+it('rejects a frame that is cut anywhere, also after a whole one', () => {
+  for (let length = 1; length < FRAME.length; length++) {
+    const part = FRAME.subarray(0, length);
+    const results = [part, Buffer.concat([FRAME, part])].map((bytes) => expand(bytes, 'zstd', 100));
+    expect(results, `${length} bytes`).toEqual(['damaged', 'damaged']);
+  }
 });
 
-it.runIf(hasZstd)('keeps content that ends like an empty frame', () => {
-  expect(expand(compress(padded(TEXT), 'zstd'), 'zstd', 100)).toEqual(padded(TEXT));
+it.each([16_384, 16_385, 8 * 16_384])('reads %i bytes, which may end with an output buffer', (length) => {
+  const content = Buffer.alloc(length, TEXT);
+  expect(content.equals(expand(compress(content, 'zstd'), 'zstd', length) as Uint8Array)).toBe(true);
 });

@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { Frame } from '@meridian/core/record/values/compressed-value';
 import type { Coding, Compressor, DecompressedUpload } from '../../ports/compressor.ts';
-import { compress, decompress, expand, hasZstd } from './codings.ts';
+import { compress, decompress, expand } from './codings.ts';
 import type { CompressionJob, CompressionResults } from './compression-thread.ts';
 
 /** Up to this many uncompressed bytes, doing the work inline is faster than passing it to a thread. gzip compresses ten times slower. */
@@ -14,7 +14,6 @@ const PROGRAM = new URL(`./compression-thread.${import.meta.url.endsWith('.ts') 
 
 /** Offloads large compression jobs to dedicated worker threads, at most one per four cores. The threads start on first use. */
 export class ThreadedCompressor implements Compressor {
-  readonly codings: readonly Coding[] = hasZstd ? ['zstd', 'gzip'] : ['gzip'];
   readonly synchronous = { zstd: (bytes: Uint8Array): Uint8Array => compress(bytes, 'zstd'), decompress };
   readonly #threads = Array.from({ length: Math.max(1, availableParallelism() >> 2) }, () => new Thread());
 

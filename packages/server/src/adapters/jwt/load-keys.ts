@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
-import { withTimeout } from '../system/with-timeout.ts';
 
 /** Real key sets are only a few KiB. */
 const KEY_SET_BYTES_MAX = 1024 * 1024;
@@ -13,7 +12,7 @@ const LOAD_TIMEOUT_MS = 10_000;
  */
 export async function loadKeys(keys: IssuerRule['keys'], stop: AbortSignal): Promise<string> {
   if (!('url' in keys)) return await read(keys.path);
-  return await withTimeout(LOAD_TIMEOUT_MS, stop, (signal) => download(keys.url, signal));
+  return await download(keys.url, AbortSignal.any([stop, AbortSignal.timeout(LOAD_TIMEOUT_MS)]));
 }
 
 async function download(url: string, signal: AbortSignal): Promise<string> {

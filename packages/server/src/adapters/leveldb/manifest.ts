@@ -69,7 +69,7 @@ function applyManifestEdits(manifestEdits: readonly Buffer[]): Manifest | undefi
   const levels = new Map<number, number>();
   let logNumber: number | undefined;
   for (const edit of manifestEdits) {
-    for (const reader = new LevelByteReader(edit); !reader.isAtEnd; ) {
+    for (const reader = new LevelByteReader(edit); !reader.isAtEnd;) {
       const field = reader.varint();
       if (field === FIELD.comparator) {
         reader.bytes();

@@ -278,7 +278,7 @@ const integerScratch = Buffer.alloc(8);
 /** Translates a reply from RESP to the library's format. In both, a list is a count followed by the items, so no recursion is needed. */
 export function respToLibraryReply(resp: string): string {
   let reply = '';
-  for (let at = 0; at < resp.length; ) {
+  for (let at = 0; at < resp.length;) {
     const end = resp.indexOf('\r\n', at);
     const [type, line] = [resp[at] as string, resp.slice(at + 1, end)];
     const [lineTag, listTag] = [LINE_TAGS[type], LIST_TAGS[type]];

@@ -468,7 +468,7 @@ export class SharedView implements SharedStoreAccess {
 
   /** Reads the index to its end. Only the last page shows that nothing is missing. */
   async #readCommits(): Promise<void> {
-    for (let isComplete = false; !isComplete && !this.#isClosed; ) {
+    for (let isComplete = false; !isComplete && !this.#isClosed;) {
       const from = this.#commits.deliveredTo;
       const page = await this.#database.changes(from, INDEX_PAGE);
       const commit = { from, upTo: page.upTo, rows: page.rows, listsAllRows: page.isComplete };

@@ -47,7 +47,7 @@ it('sees the work of the real event loop', async () => {
   const load = new CpuLoad({ ...systemClock, timer });
   await new Promise(setImmediate);
   load.start();
-  for (const untilMs = performance.now() + 20; performance.now() < untilMs; );
+  for (const untilMs = performance.now() + 20; performance.now() < untilMs;);
   ticks[0]?.();
   expect(load.stats()?.cores).toBe(availableParallelism());
   expect(load.stats()?.busyShare).toBeGreaterThan(0.5);

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** How release 0.11.0 locks a file on Node 22 and later. On Node 20, it locks the same bytes. */
+/** How release 0.11.0 locks a file. */
 function lockWithSqlite(path: string): FileLock | undefined {
   const database = new DatabaseSync(path, { timeout: 0 });
   try {

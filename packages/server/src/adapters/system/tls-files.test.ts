@@ -30,16 +30,6 @@ describe('files with certificates', () => {
     expect(readTlsFiles({ rootCertificate: 'system' })).toEqual({ ca });
   });
 
-  it('must be named on a version of Node that cannot list those of the system', () => {
-    const { getCACertificates } = tls;
-    Object.assign(tls, { getCACertificates: undefined });
-    try {
-      expect(() => readTlsFiles({ rootCertificate: 'system' })).toThrow('name a CA certificate file');
-    } finally {
-      Object.assign(tls, { getCACertificates });
-    }
-  });
-
   it('are named in the error if they cannot be read', () => {
     expect(() => readTlsFiles({ rootCertificate: '/none.pem' })).toThrow(
       'the root certificate /none.pem cannot be read (ENOENT)',

@@ -38,11 +38,8 @@ export function readTlsFiles({ rootCertificate, certificate, key }: TlsFiles): C
 
 function readCaCertificates(rootCertificate: string): string[] | Buffer {
   if (rootCertificate !== 'system') return read('the root certificate', rootCertificate);
-  // Not a named import, because versions of Node without this function could not load this module.
-  const systemCertificates = tls.getCACertificates?.('system');
-  if (systemCertificates) return systemCertificates.length > 0 ? systemCertificates : tls.getCACertificates('default');
-  const code = 'use Node.js 22.15 or newer, or name a CA certificate file instead of "system"';
-  throw new UnreadableFile('the root certificates of the', 'system', { code });
+  const systemCertificates = tls.getCACertificates('system');
+  return systemCertificates.length > 0 ? systemCertificates : tls.getCACertificates('default');
 }
 
 function read(what: string, path: string): Buffer {

@@ -2,7 +2,7 @@
 // Nodes send each other messages in *frames*: a four-byte length header, then the message. Between regions, that byte
 // stream is divided into *blocks*, which are compressed if that makes them smaller. A frame may span several blocks.
 // A node that can read blocks announces this by sending an empty block to each node of another region. From then on,
-// that peer sends it only blocks. Node 20 has no zstd, so a node that runs on Node 20 receives no blocks.
+// that peer sends it only blocks.
 
 import type { Clock } from '../../ports/clock.ts';
 import { compress, expand } from '../compression/codings.ts';
@@ -59,7 +59,7 @@ export class BlockWriter {
       length = 0;
     };
     for (const chunk of chunks)
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const piece = chunk.subarray(at, at + BLOCK_BYTES_MAX - length);
         block.push(piece);
         length += piece.length;

@@ -113,7 +113,6 @@ it.each<[string, Change]>([
   ['clocks: advice', { aheadMs: [250, 300] }],
   ['clocks: advice', { aheadMs: [-2_000, -999] }],
   ['clocks: wrong', { aheadMs: [1_000, 1_000] }],
-  ['Node.js: advice', { health: { canPack: false } }],
   ['disks: advice', { machine: { syncMs: 11 } }],
   ['disks: wrong', { health: { store: { bytesFree: 2 ** 30 - 1 } } }],
   ['open files: advice', { machine: { openFilesMax: 32_767 } }],

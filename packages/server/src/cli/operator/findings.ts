@@ -413,12 +413,6 @@ function emptyNodeFindings({ nodes, agreed }: Examination): readonly CheckResult
   ];
 }
 
-function runtimeFindings({ nodes }: Examination): readonly CheckResult[] {
-  const old = nodes.filter(({ health }) => health?.canPack === false);
-  if (old.length === 0) return [];
-  return [advice(`${namesOf(old)} cannot compress values or traffic`, 'Upgrade Node.js to 22.15 or newer.')];
-}
-
 function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('alerts are sent to a webhook; test it with --test-alert')];
@@ -436,7 +430,6 @@ const CHECKS = {
   files: clusterFileFindings,
   clocks: clockFindings,
   cpu: cpuFindings,
-  'Node.js': runtimeFindings,
   disks: diskFindings,
   databases: databaseFindings,
   'open files': openFileFindings,

@@ -60,9 +60,6 @@ export function statusLines(
     ...disputes.flatMap(disputeLines),
     ...(backups ? clusterBackupLines(backups, nowMs, style) : ownBackupLines(health, style)),
     ...leaseLines(health, style),
-    ...(health.canPack === false
-      ? [style('dim', `${health.node} stores large values uncompressed: compression needs Node.js 22.15 or newer`)]
-      : []),
     ...accessLines(health, style),
     ...namespaceLines(health, style),
     `${regionsText(regions, style)}${style('dim', ` · ${health.node} ${health.status}, up ${durationText(health.uptimeSeconds * 1_000)}, version ${health.version}`)}`,

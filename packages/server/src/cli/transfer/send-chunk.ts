@@ -63,7 +63,7 @@ export async function sendChunk(
   const retryPolicy = new RetryPolicy();
   const failed: FailedRow[] = [];
   let isRetry = false;
-  for (let pendingRows = rows; ; ) {
+  for (let pendingRows = rows; ;) {
     const { error, rowsToRetry, ...outcome } = await attemptRows(client, pendingRows);
     // Replacements are not counted on a retry, where a row may just have replaced what its own earlier attempt wrote.
     // An attempt that a rate limit rejected wrote nothing, so the next one still counts as the first.

@@ -108,7 +108,7 @@ function areEnvelopeFields(names: ReadonlySet<string>): boolean {
 
 /** The field names of an `application/x-www-form-urlencoded` form, undecoded. */
 function* urlencodedNames(body: Buffer): Generator<string> {
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     yield body.toString('latin1', at, at + NAME_BYTES_MAX).split(/[=&]/, 1)[0] as string;
     const end = body.indexOf('&', at);
     at = end < 0 ? body.length : end + 1;
@@ -121,7 +121,7 @@ function multipartFields(body: Buffer, max: number): readonly FormField[] {
   const lineEnd = body.subarray(0, HEAD_BYTES_MAX).indexOf('\r\n');
   if (lineEnd < 0) return fields;
   const separator = Buffer.concat([Buffer.from('\r\n'), body.subarray(0, lineEnd)]);
-  for (let at = lineEnd; fields.length < max; ) {
+  for (let at = lineEnd; fields.length < max;) {
     const end = body.indexOf(separator, at);
     if (end < 0) break;
     const head = body.toString('latin1', at, Math.min(end, at + HEAD_BYTES_MAX)).split(HEAD_END, 1)[0] as string;

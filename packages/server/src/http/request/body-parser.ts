@@ -102,7 +102,7 @@ export function installBodyParsers(app: App, http: HttpContext): void {
     }
     const { raw, headers } = request;
     const encoding = headers['content-encoding'];
-    const coding = encoding === undefined ? undefined : parseContentEncoding(http.compressor.codings, encoding);
+    const coding = encoding === undefined ? undefined : parseContentEncoding(encoding);
     // Most bodies are short, and the fast path has read them together with their headers, as a `PlainRequest`.
     const completeBody = raw instanceof PlainRequest && coding === undefined ? raw.body : undefined;
     if (!completeBody || completeBody.length > SHORT_BYTES) checkPermissionBeforeBody(http, request);

@@ -43,7 +43,7 @@ function findBlockOffsets(frame: Buffer): { readonly first: number; readonly las
   const hasWindow = (flags & 0x20) === 0;
   const sizeBytes = flags >> 6 === 0 ? Number(!hasWindow) : 1 << (flags >> 6);
   const first = MAGIC.length + 1 + Number(hasWindow) + sizeBytes;
-  for (let at = first; ; ) {
+  for (let at = first; ;) {
     const header = frame.readUIntLE(at, BLOCK_HEADER_BYTES);
     const end = at + BLOCK_HEADER_BYTES + (((header >> 1) & 3) === REPEATED_BYTE ? 1 : header >> 3);
     if (header & LAST_BLOCK) return { first, last: at, end };

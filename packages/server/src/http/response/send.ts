@@ -10,7 +10,7 @@ import { ERRORS, type ErrorCode, type MeridianError } from '@meridian/core/base/
 import { inTimeSlices, TURN_WRITTEN_BYTES } from '../../admission/time-slices.ts';
 import { ExpectedRejection } from '../../node/service/expected-rejection.ts';
 import type { Coding } from '../../ports/compressor.ts';
-import { chooseResponseCoding, parseAcceptedCodings } from '../codings.ts';
+import { CODINGS, chooseResponseCoding, parseAcceptedCodings } from '../codings.ts';
 import { hasLaterRequests } from '../connection/pipelining.ts';
 import { isReadRequest } from '../connection/plain/plain-request.ts';
 import { formatHttpDate, PlainResponse } from '../connection/plain/plain-response.ts';
@@ -188,7 +188,7 @@ function sendMaybeCompressed(
 ): void | Promise<void> {
   const { byteLength } = body;
   const accept = raw.req.headers['accept-encoding'];
-  const coding = chooseResponseCoding(http.compressor.codings, accept, headers, byteLength);
+  const coding = chooseResponseCoding(accept, headers, byteLength);
   if (!coding) return deliver(http, raw, headers, body);
   const sendSmaller = (bytes: Uint8Array | undefined): void => {
     if (!bytes || (bytes.length >= 0.9 * byteLength && !parseAcceptedCodings(accept ?? '').needsCoding))
@@ -285,8 +285,7 @@ export function sendFailure(
     send(http, raw, 200, commonHeaders(requestId, 'text/event-stream') + extraHeaders, binaryText(event));
     return;
   }
-  const statusHeaders =
-    headersForStatus(http, status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
+  const statusHeaders = headersForStatus(status, raw.req) + (retry === 'later' ? headerLine('Retry-After', delay) : '');
   const headers = commonHeaders(requestId, PROBLEM_CONTENT_TYPE) + extraHeaders + statusHeaders;
   send(http, raw, status, headers, binaryText(renderProblem(error, requestId)));
 }
@@ -316,7 +315,7 @@ export function rejectBeforeRouting(
 }
 
 /** Headers that some statuses require, besides those added where the error is thrown. */
-function headersForStatus({ compressor }: HttpContext, status: number, { method, headers }: IncomingMessage): string {
+function headersForStatus(status: number, { method, headers }: IncomingMessage): string {
   const { authorization, ...otherHeaders } = headers;
   // RFC 6750, 3: include an error code only if the request had a token.
   const hasToken = authorization !== undefined && /^bearer /i.test(authorization);
@@ -324,8 +323,7 @@ function headersForStatus({ compressor }: HttpContext, status: number, { method,
   if (status === 403 && hasToken) return headerLine('WWW-Authenticate', 'Bearer error="insufficient_scope"');
   if (status !== 415) return '';
   // RFC 9110, 15.5.16
-  if (otherHeaders['content-encoding'] !== undefined)
-    return headerLine('Accept-Encoding', compressor.codings.join(', '));
+  if (otherHeaders['content-encoding'] !== undefined) return headerLine('Accept-Encoding', CODINGS.join(', '));
   return method === 'PATCH' ? ACCEPT_PATCH_HEADER : '';
 }
 

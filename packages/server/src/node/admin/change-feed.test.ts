@@ -10,7 +10,7 @@ describe('changes', () => {
       for (const key of keys) await cluster.put('us-1', key, key, { in: 'shop' });
       const seen: string[] = [];
       let since = 0;
-      for (let isComplete = false; !isComplete; ) {
+      for (let isComplete = false; !isComplete;) {
         const page = await cluster.node('us-1').service.changeFeed.after(since, 3, undefined);
         expect(page.upTo).toBeGreaterThanOrEqual(since);
         for (const { record: change, sequence } of page.changes) {

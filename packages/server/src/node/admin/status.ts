@@ -198,8 +198,7 @@ export class Status implements StatusService {
       node: self.node,
       region: self.region,
       version: this.#version,
-      // `canPack` is the released name for "can compress values", and `isFilled` for "bootstrapped".
-      canPack: this.#context.valueCompressor.canCompress,
+      canPack: true,
       uptimeSeconds: Math.floor((clock.monotonicMs() - this.#startedAtMs) / 1000),
       store: {
         id: store.id,

@@ -122,7 +122,7 @@ export async function* readForCut(
   });
   try {
     const readNext = createSegmentReader(context, { after: place.upTo }, pace, options);
-    for (let read: ReadSegment | undefined; !read?.isEnd; ) {
+    for (let read: ReadSegment | undefined; !read?.isEnd;) {
       read = await readNext();
       yield read;
     }

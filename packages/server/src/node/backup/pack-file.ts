@@ -56,7 +56,7 @@ export function isPackIntact(pack: StoredSegment): boolean {
 function parseTarFiles(pack: Uint8Array): readonly { readonly name: string; readonly data: Uint8Array }[] {
   const bytes = Buffer.from(pack.buffer, pack.byteOffset, pack.length);
   const files = [];
-  for (let at = 0; at + BLOCK_BYTES <= bytes.length; ) {
+  for (let at = 0; at + BLOCK_BYTES <= bytes.length;) {
     const [name = ''] = bytes.toString('latin1', at, at + NAME_BYTES).split('\0', 1);
     const size = Number.parseInt(bytes.toString('latin1', at + SIZE_FROM, at + SIZE_TO), 8);
     at += BLOCK_BYTES;

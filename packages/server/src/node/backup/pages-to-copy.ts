@@ -86,7 +86,7 @@ async function* pagesByKey(
     scanning.catch(() => undefined);
     return scanning;
   };
-  for (let [scanning, rowCount] = [scan(first), 0]; ; ) {
+  for (let [scanning, rowCount] = [scan(first), 0]; ;) {
     const { rows, isComplete } = await scanning;
     const last = isComplete ? undefined : rows.at(-1);
     if (last) {

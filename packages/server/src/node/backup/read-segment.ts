@@ -57,7 +57,7 @@ export async function readSegment(
   { region, limits = SEGMENT_LIMITS, ensureMayContinue, onTransacted }: ReadOptions,
 ): Promise<ReadSegment> {
   const pageEnds: Sequence[] = [];
-  for (let segment: SegmentWriter | undefined; ; ) {
+  for (let segment: SegmentWriter | undefined; ;) {
     ensureMayContinue();
     const { rows, ...page } = (await pages.next()).value;
     segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);

@@ -94,7 +94,7 @@ describe('a strong namespace', () => {
         const codes: string[] = [];
         const count = (code: string) => codes.filter((one) => one === code).length;
         const addTwice = async (node: string): Promise<void> => {
-          for (let added = 0; added < 2; ) {
+          for (let added = 0; added < 2;) {
             const read = await clients.read(node, 'counter', more);
             const value = Number(new TextDecoder().decode(read.values[0]?.body));
             const named = isNamed ? { idempotencyKey: `${node} ${codes.length}` } : {};

@@ -138,7 +138,7 @@ export class CatalogMonitor {
 
   async #reread(): Promise<void> {
     const { clock } = this.#context;
-    for (let interruptionsAtRead = -1; interruptionsAtRead !== this.#interruptions; ) {
+    for (let interruptionsAtRead = -1; interruptionsAtRead !== this.#interruptions;) {
       await sleep(clock, SETTLE_MS);
       interruptionsAtRead = this.#interruptions;
       try {

@@ -259,7 +259,7 @@ export class StoreComparison implements ComparisonService {
     const { requestId, timeoutMs } = run.options;
     // The range excludes the key `after` and includes `upTo`.
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : smallestKeyAfter(range.upTo);
-    for (let from: RecordKey | undefined = smallestKeyAfter(range.after); from !== undefined; ) {
+    for (let from: RecordKey | undefined = smallestKeyAfter(range.after); from !== undefined;) {
       // Ask the peer for a page of keys, with no session token (`null`) and fingerprints instead of records (`true`).
       const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
       const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);

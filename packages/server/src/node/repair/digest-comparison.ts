@@ -102,7 +102,7 @@ async function* compare(
   // The number of keys per digest. `chunkKeys` is the average number of keys in a chunk.
   const keys = chunksPerDigest * storeChunks.chunkKeys;
   const pair = storePairWith(context, peer.storeName);
-  for (let rangeStart = after; rangeStart !== upTo; ) {
+  for (let rangeStart = after; rangeStart !== upTo;) {
     const call = [DIGESTS, rangeStart, upTo, keys] as const;
     const [, coveredUpTo, bytes] = await requestDigests(
       context,
@@ -131,7 +131,7 @@ async function requestDigests(
   { requestId, timeoutMs }: RequestOptions,
   extras: Extras,
 ) {
-  for (const untilMs = clock.monotonicMs() + RETRY_FOR_MS; ; ) {
+  for (const untilMs = clock.monotonicMs() + RETRY_FOR_MS; ;) {
     try {
       return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult, extras);
     } catch (error) {
@@ -191,7 +191,7 @@ async function readChunks(
   const chunks: Chunk[] = [];
   const namespaceChunks = storeChunks.chunksOf(namespaceIdOf(after));
   if (!namespaceChunks) return { chunks, upTo };
-  for (let last = after; ; ) {
+  for (let last = after; ;) {
     const { chunk } = await namespaceChunks.freshChunkAfter(last).catch(rethrowAsMeridianError);
     chunks.push(chunk);
     last = chunk.upTo;

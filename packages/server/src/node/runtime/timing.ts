@@ -108,7 +108,7 @@ const TIME_SLICE_MS = 10;
 
 /** Runs a long computation step by step, and yields to the event loop every `TIME_SLICE_MS` so that requests are served meanwhile. */
 export async function inTimeSlices<Result>(clock: Clock, steps: Coroutine<Result>): Promise<Result> {
-  for (let startedAtMs = clock.monotonicMs(); ; ) {
+  for (let startedAtMs = clock.monotonicMs(); ;) {
     const step = steps.next();
     if (step.done) return step.value;
     if (clock.monotonicMs() - startedAtMs < TIME_SLICE_MS) continue;

@@ -449,8 +449,7 @@ describe('two nodes on one store', () => {
         await time.sleep(1_000);
         // The second follows. The end of its walk is late.
         links.toSecond = batches + 1;
-        for (const untilMs = time.nowMs + 8_000; time.nowMs < untilMs && batches < links.toSecond; )
-          await time.sleep(5);
+        for (const untilMs = time.nowMs + 8_000; time.nowMs < untilMs && batches < links.toSecond;) await time.sleep(5);
         await time.sleep(400);
         const turn = asksAnew ? database(cluster).lock(() => undefined) : undefined;
         simulated.resume(cluster.member(first));

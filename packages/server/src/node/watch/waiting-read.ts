@@ -55,7 +55,7 @@ export async function readWhenChanged(clock: Clock, waiting: LongPollOptions, ke
     return undefined;
   });
   try {
-    for (let isPolling = false; !isNews(result) && !deadline.isOver && !rereadSignal.hasEnded; ) {
+    for (let isPolling = false; !isNews(result) && !deadline.isOver && !rereadSignal.hasEnded;) {
       if (rereadSignal.hasFailed && !isPolling) [watch, isPolling] = [key.poll(), true];
       await rereadSignal.next(Math.min(deadline.leftMs, reads.isBehind ? POLL_MS : PAUSE_MS_MAX));
       // `reidentify` authenticates the client again, because its token may have expired during the wait.

@@ -159,7 +159,7 @@ export class Watcher {
     checkpointBefore?: (entry: PageEntry) => Checkpoint,
   ): PageEntry | undefined {
     const batchBytesMax = checkpointBefore ? 1 : this.#dependencies.batchBytesMax;
-    for (let at = 0; at < entries.length; ) {
+    for (let at = 0; at < entries.length;) {
       if (!this.canReceiveEvents()) return entries[at];
       const events: WatchEvent[] = [];
       for (let bytes = 0; at < entries.length && bytes < batchBytesMax; at++) {

@@ -112,7 +112,7 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   if (protocol !== 2 && protocol !== 3) throw new RedisError('NOPROTO unsupported protocol version');
   let { name } = client;
   let isLogin = false;
-  for (let at = 0; at < options.length; ) {
+  for (let at = 0; at < options.length;) {
     const [option = '', first = '', second = ''] = options.slice(at, at + 3);
     // The option's number of words: `AUTH user token`, or `SETNAME name`.
     const length = { auth: 3, setname: 2 }[option.toLowerCase()];

@@ -106,7 +106,7 @@ export class RowTable {
 
   /** Yields a namespace's rows in key order. No cursor stays open between two pages, so the caller may replace rows. */
   async *pages(id: NamespaceId): AsyncGenerator<readonly KeyedRow[]> {
-    for (let from: string = recordKey(id, ''); ; ) {
+    for (let from: string = recordKey(id, ''); ;) {
       const [cursor] = this.#level.openCursors({ gte: from, lt: endOfNamespace(id) });
       const page = (await cursor.nextv(BATCH_ROWS_MAX).finally(() => cursor.close())) as [RecordKey, Buffer][];
       const last = page.at(-1);

@@ -70,7 +70,7 @@ export async function* readNewestEntries<Table extends ReadableTable>(
     else Object.assign(cursor, { entries: page.value, at: 0 });
   };
   try {
-    for (const newestSoFar: NewestEntry<Table>[] = []; ; ) {
+    for (const newestSoFar: NewestEntry<Table>[] = []; ;) {
       const cursor = cursorWithLowestKey(cursors);
       const table = unopened.at(-1);
       if (table && (!cursor || table.span.first <= entryAt(cursor).key)) {

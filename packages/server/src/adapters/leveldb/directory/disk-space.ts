@@ -55,18 +55,21 @@ export class DiskSpace {
 
   get totalBytes(): number {
     const metrics = this.#metrics();
-    return metrics.blocks * blockBytesOf(metrics);
+    return metrics.blocks * metrics.frsize;
   }
 
   /** Queries how many bytes this process may still write, and caches the result. */
   bytesFree(): number {
     const metrics = this.#metrics();
-    this.#cachedBytesFree = metrics.bavail * blockBytesOf(metrics);
+    this.#cachedBytesFree = metrics.bavail * metrics.frsize;
     this.#cachedAtMs = performance.now();
     return this.#cachedBytesFree;
   }
 
-  /** @throws StoreFailedError */
+  /**
+   * The counts are in blocks of `frsize` bytes. `bsize` is 256 times as large on virtiofs.
+   * @throws StoreFailedError
+   */
   #metrics(): StatsFs {
     try {
       return statfsSync(this.#path);
@@ -74,12 +77,4 @@ export class DiskSpace {
       throw new StoreFailedError(messageOf(error), { cause: error });
     }
   }
-}
-
-/**
- * Returns the size in bytes of the blocks that `statfs` counts. That is `frsize`, which older versions of Node do not report. The fallback
- * `bsize` is usually the same, but 256 times as large on virtiofs.
- */
-function blockBytesOf({ frsize, bsize }: StatsFs): number {
-  return frsize || bsize;
 }

@@ -393,13 +393,13 @@ function creationError(path: string, bytes: number, error: unknown): StoreOpenEr
 }
 
 function writeAllSync(fd: number, bytes: Buffer, at: number): void {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     written += writeSync(fd, bytes, written, bytes.length - written, at + written);
   }
 }
 
 async function writeAll(handle: FileHandle, bytes: Buffer, at: number): Promise<void> {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     written += (await handle.write(bytes, written, bytes.length - written, at + written)).bytesWritten;
   }
 }

@@ -46,7 +46,7 @@ export class SegmentReader {
 
   #read(at: number, length: number): Buffer {
     const bytes = Buffer.alloc(length);
-    for (let read = 0; read < length; ) {
+    for (let read = 0; read < length;) {
       const count = readSync(this.#fd, bytes, read, length - read, at + read);
       if (count === 0)
         throw new Error(

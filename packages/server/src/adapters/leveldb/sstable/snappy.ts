@@ -22,7 +22,7 @@ export function uncompress(input: Buffer, allocate = (bytes: number): Buffer => 
   // In the calls on these views, `true` means little-endian.
   const inputWords = new DataView(input.buffer, input.byteOffset, inputEnd);
   const outputWords = new DataView(output.buffer, output.byteOffset, outputEnd);
-  for (let from = header.at, at = 0; from < inputEnd; ) {
+  for (let from = header.at, at = 0; from < inputEnd;) {
     const tag = input[from++] as number;
     const element = tag & 3;
     const size = tag >>> 2;

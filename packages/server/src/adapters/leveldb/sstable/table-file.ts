@@ -98,7 +98,7 @@ function parseIndexBlock(index: Buffer): readonly TableBlock[] {
   const body = uncompressEntries(index);
   const reader = new LevelByteReader(body);
   const blocks: TableBlock[] = [];
-  for (let first = ''; !reader.isAtEnd; ) {
+  for (let first = ''; !reader.isAtEnd;) {
     invariant(reader.varint() === 0, 'the keys of an index are whole');
     const keyBytes = reader.varint();
     reader.varint(); // the length of the block handle
@@ -185,7 +185,7 @@ function uncompressEntries(stored: Buffer): Buffer {
 export function decodeBlockPairs(stored: Buffer): readonly (readonly [Buffer, Buffer])[] {
   const reader = new LevelByteReader(uncompressEntries(stored));
   const pairs: (readonly [Buffer, Buffer])[] = [];
-  for (let key: Buffer = Buffer.alloc(0); !reader.isAtEnd; ) {
+  for (let key: Buffer = Buffer.alloc(0); !reader.isAtEnd;) {
     const [shared, unsharedBytes, valueBytes] = [reader.varint(), reader.varint(), reader.varint()];
     key =
       shared === 0
@@ -207,7 +207,7 @@ async function read(file: FileHandle, at: number, length: number, reusedBuffer?:
   const bytes =
     reusedBuffer && length <= reusedBuffer.length ? reusedBuffer.subarray(0, length) : Buffer.allocUnsafe(length);
   try {
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const { bytesRead } = await file.read(bytes, done, length - done, at + done);
       if (bytesRead === 0) return undefined;
       done += bytesRead;

@@ -42,7 +42,7 @@ export class KeySearch {
     const heads = this.#heads;
     const wantedHead = this.#headOf(key);
     let low = 0;
-    for (let high = heads.length; low < high; ) {
+    for (let high = heads.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (heads[middle] === UNKNOWN) heads[middle] = this.#headOf(this.#keys.keyAt(middle));
       const head = heads[middle] as number;

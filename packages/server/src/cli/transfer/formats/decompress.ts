@@ -6,7 +6,6 @@ import * as zlib from 'node:zlib';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { type PeekedInput, peek } from '../peek.ts';
 import { tryParseJsonObject } from './detect-format.ts';
-import { splitAtFrames } from './zstd-frames.ts';
 
 /**
  * How much of the input is inspected to detect its format. Large enough for the first rows of nearly every table, and
@@ -15,10 +14,10 @@ import { splitAtFrames } from './zstd-frames.ts';
 const HEAD_BYTES = 64 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const GZIP = Buffer.from([0x1f, 0x8b]);
-export const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
+const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
 /**
- * Decompresses gzip, and zstd if this Node.js version supports it, even if they are nested. `unpack` is the shell
+ * Decompresses gzip and zstd, even if they are nested. `unpack` is the shell
  * command that removes the outer compression, for use in messages. It is empty if the input is not compressed.
  */
 export async function decompressed(
@@ -28,8 +27,7 @@ export async function decompressed(
   let peeked = await peek(stream, HEAD_BYTES, beginsWithRow);
   const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : startsWith(peeked.head, ZSTD) ? 'zstd -cd' : '';
   for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head)) {
-    const compressed = startsWith(peeked.head, ZSTD) ? splitAtFrames(peeked.bytes) : peeked.bytes;
-    peeked = await peek(decodeStream(compressed, decoder, name), HEAD_BYTES, beginsWithRow);
+    peeked = await peek(decodeStream(peeked.bytes, decoder, name), HEAD_BYTES, beginsWithRow);
   }
   return { ...peeked, unpack };
 }
@@ -42,9 +40,9 @@ function beginsWithRow(head: Buffer): boolean {
 
 function decoderFor(head: Buffer): Transform | undefined {
   if (startsWith(head, GZIP)) return zlib.createGunzip({ chunkSize: CHUNK_BYTES });
-  // Node 20 has no zstd.
-  const { createZstdDecompress } = zlib as Partial<typeof zlib>;
-  return startsWith(head, ZSTD) ? createZstdDecompress?.({ chunkSize: CHUNK_BYTES }) : undefined;
+  return startsWith(head, ZSTD)
+    ? zlib.createZstdDecompress({ chunkSize: CHUNK_BYTES, rejectGarbageAfterEnd: true })
+    : undefined;
 }
 
 export function startsWith(head: Buffer, signature: Uint8Array): boolean {
@@ -62,7 +60,7 @@ async function* decodeStream(
     for await (const piece of decoder) yield piece as Uint8Array;
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    if (!/^(Z|ZSTD)_/.test(code)) throw error;
+    if (!/^(Z|ZSTD|ERR_TRAILING_JUNK)_/.test(code)) throw error;
     const what = code === 'Z_BUF_ERROR' ? 'is incomplete' : 'is corrupt';
     throw new CommandFailure(EXIT.failed, `The compressed data of ${name} ${what}. Copy or create the file again.`);
   }

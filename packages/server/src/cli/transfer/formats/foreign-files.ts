@@ -46,10 +46,6 @@ const BY_BYTES: readonly (readonly [Signature, UnsupportedFormat])[] = [
   ],
   [['BZh', '1AY&SY'], { what: 'compressed with bzip2', advice: unpackAdvice('bzcat FILE') }],
   [['\xfd7zXZ\0', ''], { what: 'compressed with xz', advice: unpackAdvice('xzcat FILE') }],
-  [
-    ['\x28\xb5\x2f\xfd', ''],
-    { what: 'compressed with zstd, which this version of Node cannot unpack', advice: unpackAdvice('zstdcat FILE') },
-  ],
   [['\x04\x22\x4d\x18', ''], { what: 'compressed with lz4', advice: unpackAdvice('lz4cat FILE') }],
   [['7z\xbc\xaf', ''], { what: 'a 7-Zip archive', advice: unpackAdvice('7z x -so FILE') }],
   [['', '\0ustar'], { what: 'a tar archive', advice: unpackAdvice('tar -xOf FILE') }],

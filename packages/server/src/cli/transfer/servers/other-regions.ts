@@ -28,7 +28,7 @@ export class OtherRegion {
     findMissing: (client: MeridianClient, candidates: readonly Item[]) => Promise<readonly Item[]>,
   ): Promise<void> {
     const beganAtMs = performance.now();
-    for (let pendingItems = items; pendingItems.length > 0 && this.problem === undefined; ) {
+    for (let pendingItems = items; pendingItems.length > 0 && this.problem === undefined;) {
       const stillMissing = await findMissing(this.#client, pendingItems).catch((error: unknown) => {
         this.problem ??= `could not be queried: ${errorLine(error)}`;
         return [];

@@ -126,7 +126,7 @@ export class RedisSource implements ServerSource {
   async *#scanPages(
     from: string | undefined,
   ): AsyncIterable<readonly [names: readonly Buffer[], next: string | undefined]> {
-    for (let cursor: string | undefined = from ?? '0'; cursor !== undefined; ) {
+    for (let cursor: string | undefined = from ?? '0'; cursor !== undefined;) {
       const [next, names]: [Buffer, Buffer[]] = await this.#redis.send('SCAN', cursor, 'COUNT', SCAN_COUNT);
       cursor = String(next) === '0' ? undefined : String(next);
       yield [names, cursor];
@@ -215,7 +215,7 @@ export class RedisSource implements ServerSource {
     const importableKeys = (await this.#measure(unreadNames)).filter(
       ({ unsupportedReason }) => unsupportedReason === undefined,
     );
-    for (let from = 0; from < importableKeys.length; ) {
+    for (let from = 0; from < importableKeys.length;) {
       let to = from;
       for (let bytes = 0; to < importableKeys.length && bytes < PART_BYTES; to++)
         bytes += importableKeys[to]?.bytes ?? 0;

@@ -220,7 +220,7 @@ function sendReadResult(
     // A 304 needs the `Vary` and the `ETag` of the full response (RFC 9110, 15.4.5).
     const sendUnchanged = (tag: string): void =>
       send(http, reply.raw, 304, headersWithoutBody(request, tag) + VARY + keyHeaders(request, head));
-    const cachedEtag = plainBytes === undefined ? tagWithoutCompressing(http, request, etag) : `${etag}-zstd`;
+    const cachedEtag = plainBytes === undefined ? tagWithoutCompressing(request, etag) : `${etag}-zstd`;
     if (cachedEtag !== undefined) return sendUnchanged(cachedEtag);
     // Build and compress the full response only to learn its ETag, and send a 304 in its place.
     deliver = (_http, _raw, headers) => sendUnchanged(ETAG_HEADER.exec(headers)?.[1] ?? etag);
@@ -248,14 +248,9 @@ function sendReadResult(
  * compressed only if that saves enough. So the result is `undefined`, meaning that only compressing can tell, unless
  * the client accepts no compression, or already has this version in its preferred encoding.
  */
-function tagWithoutCompressing(
-  { compressor }: HttpContext,
-  { headers }: FastifyRequest,
-  etag: string,
-): string | undefined {
+function tagWithoutCompressing({ headers }: FastifyRequest, etag: string): string | undefined {
   const accept = headers['accept-encoding'];
-  const preferredCoding =
-    accept && parseAcceptedCodings(accept).codings.find((coding) => compressor.codings.includes(coding));
+  const preferredCoding = accept && parseAcceptedCodings(accept).codings[0];
   if (!preferredCoding) return etag;
   return headers['if-none-match']?.includes(`"${etag}-${preferredCoding}"`) ? `${etag}-${preferredCoding}` : undefined;
 }

@@ -25,7 +25,7 @@ export async function* scanPeerFingerprints(
   first: RecordKey,
   end: RecordKey,
 ): AsyncGenerator<Fingerprints> {
-  for (let from = first; ; ) {
+  for (let from = first; ;) {
     // The final `true` asks for fingerprints instead of whole records.
     const call = [SCAN, from, end, PAGE_ROWS_MAX, PAGE_BYTES_MAX, null, true] as const;
     const [, rows, isComplete] = await calls.call(node, 'layout', { timeoutMs: CALL_TIMEOUT_MS }, call, scanResult);

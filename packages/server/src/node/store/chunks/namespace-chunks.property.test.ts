@@ -42,7 +42,7 @@ type Figures = Omit<Chunk, 'scannedAtMs' | 'digests'> & { readonly digest: bigin
 
 async function upToDate(chunks: NamespaceChunks): Promise<readonly Figures[]> {
   const found: Figures[] = [];
-  for (let after = recordKey(ID, ''); after !== END; ) {
+  for (let after = recordKey(ID, ''); after !== END;) {
     const { chunk } = await chunks.freshChunkAfter(after);
     const { scannedAtMs: _scannedAtMs, digests: _digests, ...rest } = chunk;
     found.push({ ...rest, digest: DIGESTS.digestSharedWith('us-2' as StoreName, chunk) });

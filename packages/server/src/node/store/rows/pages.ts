@@ -18,7 +18,7 @@ export async function* scanNamespacePages(
   limits: PageLimits,
   clock?: Clock,
 ): AsyncGenerator<readonly StoredRow[]> {
-  for (let from = recordKey(id, ''); ; ) {
+  for (let from = recordKey(id, ''); ;) {
     const startedAtMs = clock?.monotonicMs() ?? 0;
     const { rows, isComplete } = await store.scan(from, endOfNamespace(id), limits);
     yield rows;

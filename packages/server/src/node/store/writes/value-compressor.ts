@@ -18,13 +18,10 @@ export class ValueCompressor {
   readonly byteTotals = { before: 0, after: 0 };
   /** Compresses and decompresses on the calling thread, for code that cannot wait for a promise. */
   readonly synchronous: Compression;
-  /** Whether this node can compress with zstd. If not, it only decompresses. */
-  readonly canCompress: boolean;
   readonly #compressor: Compressor;
 
   constructor(compressor: Compressor) {
     this.#compressor = compressor;
-    this.canCompress = compressor.codings.includes('zstd');
     const { zstd, decompress } = compressor.synchronous;
     const compress = (value: TypedBytes): TypedBytes =>
       this.#isWorthTrying(value) ? this.#compressedIfSmallEnough(value, zstd(value.body)) : value;
@@ -44,7 +41,7 @@ export class ValueCompressor {
   }
 
   #isWorthTrying({ body, contentType }: TypedBytes): boolean {
-    return body.length >= COMPRESSION_BYTES_MIN && this.canCompress && !isCompressedType(contentType);
+    return body.length >= COMPRESSION_BYTES_MIN && !isCompressedType(contentType);
   }
 
   #compressedIfSmallEnough(value: TypedBytes, frame: Uint8Array | undefined): TypedBytes {

@@ -183,7 +183,7 @@ describe('the setting', () => {
       let version = 0;
       for (const name of ['all', 'home', 'ap', 'home', 'none', 'home'] as const) {
         const changing = set(cluster, { localReads: name === 'ap' ? [name] : name });
-        for (const endMs = cluster.time.nowMs + 2 * LEASE_GRANTOR_MS; cluster.time.nowMs < endMs; ) {
+        for (const endMs = cluster.time.nowMs + 2 * LEASE_GRANTOR_MS; cluster.time.nowMs < endMs;) {
           await clients.put('eu-1', 'key', `${++version}`);
           const shown = await Promise.all(NODES.map((node) => clients.get(node, 'key')));
           expect(shown).toEqual(NODES.map(() => `${version}`));

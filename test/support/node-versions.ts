@@ -3,8 +3,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { filledOnce } from './cache-directory.ts';
 
-/** Not the newest of each line: these have the faults that docs/internals/runtime.md lists. */
-export const OLDER_NODES = ['20.20.2', '22.15.0', '24.11.0'] as const;
+/** The oldest version that Meridian accepts. docs/internals/runtime.md says why. */
+export const OLDEST_NODE = '26.10.0';
 
 /** Returns a directory that has only the program `node` of this version. The first call downloads it with npm. */
 export function directoryOfNode(version: string): string {

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { gunzipSync, gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ThreadedCompressor } from './threaded-compressor.ts';
 
 const MIB = 1024 * 1024;
@@ -57,23 +57,5 @@ describe('the compressor', () => {
   it('goes on after a job has ended its thread', async () => {
     await expect(compressor.decompress([{ frame: textOf(64), plainBytes: MIB }])).rejects.toThrow();
     expect((await compressor.decompress([frameOf(LARGE)]))[0]).toHaveLength(LARGE.length);
-  });
-});
-
-describe('on a Node without zstd, the compressor', () => {
-  afterEach(() => {
-    vi.doUnmock('node:zlib');
-    vi.resetModules();
-  });
-
-  it('offers only gzip, and decompresses what other nodes have compressed', async () => {
-    vi.resetModules();
-    vi.doMock('node:zlib', () => ({ gzipSync, gunzipSync }));
-    const older = new (await import('./threaded-compressor.ts')).ThreadedCompressor();
-    expect(older.codings).toEqual(['gzip']);
-    for (const plain of [textOf(1_024), textOf(MIB)]) {
-      const frame = new ThreadedCompressor().synchronous.zstd(plain);
-      expect(plain.equals(older.synchronous.decompress({ frame, plainBytes: plain.length }))).toBe(true);
-    }
   });
 });

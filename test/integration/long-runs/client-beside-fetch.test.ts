@@ -1,6 +1,6 @@
 // @module-tag release/clients
 
-// The built client in each Node version, beside what applications do to `fetch` and undici.
+// The built client in the oldest and the current version of Node, beside what applications do to `fetch` and undici.
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ import { filledOnce } from '../../support/cache-directory.ts';
 import { Authority } from '../../support/certificates.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { runProgram } from '../../support/installed-packages.ts';
-import { directoryOfNode } from '../../support/older-nodes.ts';
+import { directoryOfNode, OLDEST_NODE } from '../../support/node-versions.ts';
 import { ROOT } from '../../tiers/tiers.ts';
 
 const UNDICI = { 6: '6.29.2', 7: '7.30.5', 8: '8.14.1' } as const;
@@ -97,7 +97,7 @@ async function runIn(version: string, program: Program): Promise<Outcome> {
   return outcome;
 }
 
-describe.each(['20.20.2', '22.24.0', '24.24.0', '25.9.0', process.versions.node])('in Node %s', (version) => {
+describe.each([OLDEST_NODE, process.versions.node])('in Node %s', (version) => {
   const run = (program: Program) => runIn(version, program);
 
   it.each([ESM, COMMON_JS])('%s uses neither `fetch` nor a global dispatcher', async (client) => {
@@ -119,8 +119,7 @@ describe.each(['20.20.2', '22.24.0', '24.24.0', '25.9.0', process.versions.node]
     expect((await run({ before })).traced).toBeGreaterThanOrEqual(2 * REQUESTS_PER_ROUND);
   });
 
-  // undici 8 needs Node 22.
-  describe.each(version.startsWith('20.') ? ([6, 7] as const) : ([6, 7, 8] as const))('undici %i', (undici) => {
+  describe.each([6, 7, 8] as const)('undici %i', (undici) => {
     it('may be imported under a wrapped `fetch`', () =>
       run({ undici, before: `await import('undici'); ${WRAP_FETCH}` }));
     it('may supply the global `fetch`', () =>
