@@ -2,7 +2,7 @@
 
 import type { MeridianClient } from '@meridian/client';
 import { ServedNode } from '@meridian/server/cli/served-node.testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { runs } from '../support/runs.ts';
 import { batchingClient, isAutomatic } from './automatic-batching.testing.ts';
@@ -96,7 +96,7 @@ async function run(turns: readonly Turn[], autoBatch: boolean, namespace: string
 it('a program cannot tell whether its calls are batched', async () => {
   vi.spyOn(console, 'warn').mockImplementation(() => undefined);
   let [programs, batches] = [0, 0];
-  const property = fc.asyncProperty(fc.array(TURN, { minLength: 3, maxLength: 6 }), async (turns) => {
+  const property = fc.property(fc.array(TURN, { minLength: 3, maxLength: 6 }), async (turns) => {
     programs += 1;
     const single = await run(turns, false, `single-${programs}`);
     const batched = await run(turns, true, `batched-${programs}`);

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../support/runs.ts';
 import { isLinearizableByBruteForce } from './brute-force.ts';
@@ -23,8 +23,8 @@ function shape(over: Partial<Shape>): Shape {
 }
 
 describe('the linearizability checker, for generated linearizable histories', () => {
-  it('accepts those with a few shared values', () => {
-    fc.assert(
+  it('accepts those with a few shared values', async () => {
+    await fc.assert(
       fc.property(
         choices,
         fc.integer({ min: 1, max: 80 }),
@@ -38,8 +38,8 @@ describe('the linearizability checker, for generated linearizable histories', ()
     );
   });
 
-  it('accepts those in which every write has its own value', () => {
-    fc.assert(
+  it('accepts those in which every write has its own value', async () => {
+    await fc.assert(
       fc.property(choices, fc.integer({ min: 1, max: 120 }), (from, operations) => {
         const verdict = judge(linearizableHistory(from, shape({ operations, values: UNIQUE, reach: 5, openEvery: 4 })));
         expect(explanation(verdict)).toBe('');
@@ -48,8 +48,8 @@ describe('the linearizability checker, for generated linearizable histories', ()
     );
   });
 
-  it('returns an order that has all completed operations, respects real time and follows the model', () => {
-    fc.assert(
+  it('returns an order that has all completed operations, respects real time and follows the model', async () => {
+    await fc.assert(
       fc.property(choices, fc.integer({ min: 1, max: 60 }), (from, operations) => {
         const history = linearizableHistory(from, shape({ operations }));
         const verdict = judge(history);
@@ -68,8 +68,8 @@ describe('the linearizability checker, for generated linearizable histories', ()
     );
   });
 
-  it('rejects them if a read returns a value that was never written', () => {
-    fc.assert(
+  it('rejects them if a read returns a value that was never written', async () => {
+    await fc.assert(
       fc.property(choices, fc.integer({ min: 1, max: 60 }), (from, operations) => {
         const history = linearizableHistory(from, shape({ operations }));
         const reads = history.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
@@ -84,9 +84,9 @@ describe('the linearizability checker, for generated linearizable histories', ()
 });
 
 describe('the linearizability checker, compared with the brute-force checker', () => {
-  it('agrees on histories with one response changed', () => {
+  it('agrees on histories with one response changed', async () => {
     let rejected = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(choices, (from) => {
         const history = linearizableHistory(from, shape({ reach: 2 }));
         const at = from.below(history.length);
@@ -100,9 +100,9 @@ describe('the linearizability checker, compared with the brute-force checker', (
     expect(rejected).toBeGreaterThan(runs(300));
   });
 
-  it('agrees on random operations and responses', () => {
+  it('agrees on random operations and responses', async () => {
     const verdicts = { fine: 0, not: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(choices, (from) => {
         const history = inCallOrder(Array.from({ length: 6 }, (_, at) => anyOperation(at, from)));
         const isFine = isLinearizableByBruteForce(history, casRegisterModel);
@@ -151,8 +151,8 @@ function anyOperation(at: number, from: Choices): Operation {
 describe('the linearizability checker on stretches of a history', () => {
   const short = shape({ operations: 8, reach: 2 });
 
-  it('finds no violation in any stretch of a linearizable history', () => {
-    fc.assert(
+  it('finds no violation in any stretch of a linearizable history', async () => {
+    await fc.assert(
       fc.property(choices, fc.integer({ min: 1, max: 8 }), (from, length) => {
         const history = linearizableHistory(from, short);
         for (const last of history.filter(({ outcome }) => outcome !== 'open'))
@@ -162,9 +162,9 @@ describe('the linearizability checker on stretches of a history', () => {
     );
   });
 
-  it('finds only violations that the brute-force checker confirms', () => {
+  it('finds only violations that the brute-force checker confirms', async () => {
     let found = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(choices, fc.integer({ min: 3, max: 8 }), (from, length) => {
         const history = linearizableHistory(from, short);
         const at = from.below(history.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * Property tests use the same seed in each run, so that only changes of the code can break them. Set `PROPERTY_SEED` to

@@ -1,6 +1,6 @@
 // Odd values, and what each may mean in an argument of some sort. This is the oracle, so it shares no code with the client.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const { rawJSON, isRawJSON } = JSON as unknown as {
   rawJSON: (text: string) => object;
@@ -26,8 +26,10 @@ const DISGUISED = [
 /** The same chosen ones each time, and some that depend on the seed. */
 export const ODD_VALUES: readonly unknown[] = [
   ...[TEXTS, JSON_TEXTS, WORDS, NUMBERS, OTHERS, CONTAINERS, DISGUISED].flat(),
-  ...fc.sample(fc.string({ unit: 'binary' }), 3),
-  ...fc.sample(fc.anything({ withBigInt: true, withDate: true, withBoxedValues: true, maxDepth: 1 }), 5),
+  ...(await fc.sample(fc.string({ unit: 'binary' }), { numRuns: 3 })),
+  ...(await fc.sample(fc.anything({ withBigInt: true, withDate: true, withBoxedValues: true, maxDepth: 1 }), {
+    numRuns: 5,
+  })),
 ];
 
 /** The meaning of a value that must be rejected. */

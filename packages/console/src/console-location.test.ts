@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { formatUrlFragment, parseUrlFragment } from './console-location.ts';
 
@@ -13,9 +13,9 @@ it('the URL of a key is easy to read', () => {
   ]);
 });
 
-it('every key comes back from its URL', () => {
+it('every key comes back from its URL', async () => {
   const texts = fc.oneof(fc.string({ minLength: 1 }), fc.string({ unit: 'binary', minLength: 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, texts, (prefix, key) => {
       const place = { view: 'Keys', namespace: 'default', prefix, key } as const;
       expect(parseUrlFragment(new URL(formatUrlFragment(place), 'http://127.0.0.1/console/').hash)).toEqual(place);

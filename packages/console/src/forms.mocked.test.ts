@@ -1,7 +1,7 @@
 import type { ReadEntry } from '@meridian/client/api/types';
 import { jsonText } from '@meridian/client/arguments/json-text';
 import { MeridianClient } from '@meridian/client/client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { toChildArray, type VNode } from 'preact';
 import { expect, it, vi } from 'vitest';
 import { Connection } from './connection.ts';
@@ -14,7 +14,7 @@ import { Login } from './login.tsx';
 const PIECES = ['"', '\\', '{', '}', ',', ':', '/', '?', '&', '#', '%', ' ', '\n', 'é', 'null', '1'];
 const ODD = [
   ...['', 'NaN', '1e999', '1e308', '-1', '60', '{"n":1e999}', '1,"ttl":5', '60},{"op":"delete"', 'a\r\nb: c'],
-  ...fc.sample(fc.string({ unit: fc.constantFrom(...PIECES), minLength: 3 }), { seed: 1, numRuns: 20 }),
+  ...(await fc.sample(fc.string({ unit: fc.constantFrom(...PIECES), minLength: 3 }), { seed: 1, numRuns: 20 })),
 ];
 
 type Element = VNode<Record<string, (event: object) => void>>;

@@ -4,7 +4,7 @@ import type { Sibling } from '@meridian/core/record/entries/record';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { encodeDeadRowCursor } from '@meridian/server/ports/dead-place';
 import type { PageLimits, Store } from '@meridian/server/ports/store';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deadPageOf } from '../../simulation/ports/dead-page.ts';
 import { ALL, deadPagesOf, FIRST, key, LAST, MEBIBYTE, remove } from './moves.ts';
@@ -74,7 +74,7 @@ export function describeDeadRows(
   describe('dead rows', () => {
     it('are the same as without an index, after random writes, removals and restarts', async () => {
       await fc.assert(
-        fc.asyncProperty(fc.array(anyStep, { minLength: 5, maxLength: 60 }), async (steps) => {
+        fc.property(fc.array(anyStep, { minLength: 5, maxLength: 60 }), async (steps) => {
           const medium = await makeMedium();
           let store = await medium.open();
           try {

@@ -1,6 +1,6 @@
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
 import type { Store, StoredRow } from '@meridian/server/ports/store';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ALL, allChanges, bytes, FIRST, key, LAST, seen, text } from './moves.ts';
 import type { StoreCapabilities, StoreMedium } from './subject.ts';
@@ -9,7 +9,7 @@ import type { StoreCapabilities, StoreMedium } from './subject.ts';
 export function describeModel(makeMedium: () => Promise<StoreMedium>, capabilities: StoreCapabilities): void {
   it('behaves like a simple model, also after it was reopened', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), async (steps) => {
         const other = await makeMedium();
         const run = new ModelRun(other);
         try {

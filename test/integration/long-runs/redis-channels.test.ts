@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
@@ -97,7 +97,7 @@ it.each([2, 3])('replies to random commands as Redis does, in RESP%i', async (pr
     maxLength: 60,
   });
   await fc.assert(
-    fc.asyncProperty(steps, async (script) => {
+    fc.property(steps, async (script) => {
       const [own, expected] = await Promise.all(
         [portOf('us-1'), redis.port].map(async (port) => {
           const clients = [new RespClient(port), new RespClient(port)];

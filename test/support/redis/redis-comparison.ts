@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Command, KEYS, pipelines, scripts, steps, watches } from './random-redis-commands.ts';
 import { RespClient, type RespReply } from './resp-client.ts';
@@ -52,7 +52,7 @@ export function itRepliesAsTheOtherServer({ ports, namespace, protocol, runs, co
       const [own, expected] = await Promise.all(both.map((client) => replies(client, what)));
       expect(own).toEqual(expected);
     };
-    await fc.assert(fc.asyncProperty(cases, isSame), { numRuns });
+    await fc.assert(fc.property(cases, isSame), { numRuns });
   }
 
   it('replies to pipelines alike', () => expectSame(pipelines, runs, sent));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MeridianError } from '../../../core/src/base/errors.ts';
 import { toStandardForm } from '../../../server/src/http/request/proxy-safe-form.ts';
@@ -40,7 +40,7 @@ it('names each key so that it arrives, although a proxy decodes the path and tid
   const part = fc.constantFrom(...'/ / . .. - a batch % %2F ? & = # + ; \\ é'.split(' '), ' ', '\0', '\n');
   const keys = fc.string({ unit: part, minLength: 1, maxLength: 6 }).filter((key) => key !== '.' && key !== '..');
   await fc.assert(
-    fc.asyncProperty(keys, async (key) => {
+    fc.property(keys, async (key) => {
       const { client, lines } = recording();
       await Promise.all([client.get(key), client.put(key, 1), client.touch(key, 1), client.delete(key)]);
       const arrived = lines.map((line) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { digitsIn } from './exact-json.ts';
 
@@ -9,10 +9,10 @@ it.each([`0.${ROUNDED}`, `${ROUNDED}.5`, `${ROUNDED}e3`, `"${ROUNDED}"`, `"a: ${
   (json) => expect(digitsIn(`[${json}]`)).toBeUndefined(),
 );
 
-it('finds a rounded integer wherever JSON allows one', () => {
+it('finds a rounded integer wherever JSON allows one', async () => {
   const blank = fc.constantFrom('', ' ', '\t', '\r\n');
   const frame = fc.constantFrom(['', ''], ['[', ']'], ['[0.30000000000000004,', ',1]'], [`{"${ROUNDED}":`, '}']);
-  fc.assert(
+  await fc.assert(
     fc.property(frame, blank, blank, fc.constantFrom('', '-'), ([open, close], before, after, sign) => {
       const source = sign + ROUNDED;
       expect(digitsIn(open + before + source + after + close)).toEqual(new Map([[Number(source), source]]));

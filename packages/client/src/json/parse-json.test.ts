@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseWithPlainNames } from './parse-json.ts';
 
@@ -13,8 +13,8 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-it('reads what was written, with its fields in order', () => {
-  fc.assert(
+it('reads what was written, with its fields in order', async () => {
+  await fc.assert(
     fc.property(value, fc.constantFrom(0, 1), (written, indent) => {
       const read = parseWithPlainNames(JSON.stringify(written, null, indent));
       expect(JSON.stringify(read)).toBe(JSON.stringify(written));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { copyIfPlainJson } from './plain-copy.ts';
 
@@ -10,9 +10,9 @@ const ANY = fc.anything({
   withSparseArray: true,
 });
 
-it('copies a value only if JSON would give the same', () => {
+it('copies a value only if JSON would give the same', async () => {
   let copied = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(ANY, fc.jsonValue(), fc.constant(JSON.parse('{"__proto__":{"a":-0}}'))), (value) => {
       const copy = copyIfPlainJson([value, -0]);
       if (copy === undefined) return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { formatFrameHead } from '../../../core/src/base/shared-requests.ts';
 import { FrameReader } from './frame-reader.ts';
@@ -27,8 +27,8 @@ function read(bytes: Uint8Array, cuts: readonly number[]): readonly object[] {
   return frames;
 }
 
-it('reads the frames that were written, however their bytes are divided', () => {
-  fc.assert(
+it('reads the frames that were written, however their bytes are divided', async () => {
+  await fc.assert(
     fc.property(fc.array(FRAME, { maxLength: 5 }), fc.array(fc.nat()), (frames, cuts) => {
       const parts = frames.flatMap(({ headers, body, ...head }) => {
         const lines = Object.entries(headers).map(([name, value]) => `${name.toUpperCase()}: ${value}\r\n`);

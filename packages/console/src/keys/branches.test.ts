@@ -1,5 +1,5 @@
 import type { ListPage } from '@meridian/client/api/types';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fetchMatchingKeys, fetchTreePage, type ResumePosition, type TreeItem, type TreePage } from './branches.ts';
 
@@ -38,7 +38,7 @@ async function leavesOf(keys: readonly string[], prefix: string): Promise<readon
 it('has each key once, in order, when all folders are open', async () => {
   const key = fc.string({ unit: fc.constantFrom('a', ':', '/', ';', '0'), minLength: 1, maxLength: 5 });
   await fc.assert(
-    fc.asyncProperty(fc.uniqueArray(key, { maxLength: 150, size: 'max' }), async (keys) => {
+    fc.property(fc.uniqueArray(key, { maxLength: 150, size: 'max' }), async (keys) => {
       expect(await leavesOf(keys, '')).toEqual(keys.toSorted());
     }),
     { numRuns: 30 },

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { indentJson } from './json-layout.ts';
 
-it('indents like JSON.stringify', () => {
-  fc.assert(
+it('indents like JSON.stringify', async () => {
+  await fc.assert(
     fc.property(fc.json(), (json) => {
       expect(indentJson(json)).toBe(JSON.stringify(JSON.parse(json), undefined, 2));
     }),

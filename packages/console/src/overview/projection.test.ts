@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { arrangeInCircle, curveControlPoint, curveMidpoint, fitViewport, projectToPixels } from './projection.ts';
 
@@ -7,8 +7,8 @@ const place = fc.record({
   longitude: fc.double({ min: -180, max: 180, noNaN: true }),
 });
 
-it('shows every place, whatever the size of the drawing', () => {
-  fc.assert(
+it('shows every place, whatever the size of the drawing', async () => {
+  await fc.assert(
     fc.property(fc.array(place, { minLength: 1 }), fc.integer({ min: 280, max: 1_100 }), (places, width) => {
       const view = fitViewport(places, width, width < 560 ? 0.7 : 0.44);
       for (const { x, y } of places.map((one) => projectToPixels(one, view))) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, MalformedBytes } from './bytes.ts';
 
@@ -11,12 +11,12 @@ const varint = (value: number) => written((to) => to.varint(value));
 const reader = (...bytes: number[]) => new ByteReader(Uint8Array.from(bytes));
 
 describe('a varint', () => {
-  it('encodes every whole number from 0 to 2^53 - 1 in as few bytes as possible', () => {
+  it('encodes every whole number from 0 to 2^53 - 1 in as few bytes as possible', async () => {
     const powers = fc
       .tuple(fc.nat({ max: 53 }), fc.integer({ min: -1, max: 1 }))
       .map(([power, off]) => 2 ** power + off);
     const number = fc.oneof(fc.maxSafeNat(), powers).filter((value) => value >= 0 && Number.isSafeInteger(value));
-    fc.assert(
+    await fc.assert(
       fc.property(number, (value) => {
         const bytes = varint(value);
         const from = new ByteReader(bytes);
@@ -50,8 +50,8 @@ describe('a varint', () => {
 });
 
 describe('a short text', () => {
-  it('encodes up to 255 printable characters', () => {
-    fc.assert(
+  it('encodes up to 255 printable characters', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme-ascii', maxLength: 255, size: 'max' }), (text) => {
         expect(new ByteReader(written((to) => to.shortText(text))).shortText()).toBe(text);
       }),
@@ -110,10 +110,10 @@ describe('a writer', () => {
     expect(varint(5)).toEqual(Uint8Array.of(5));
   });
 
-  it('does not change the bytes that it has returned', () => {
+  it('does not change the bytes that it has returned', async () => {
     const length = fc.oneof(fc.nat(40), fc.nat(1_100), fc.nat(70_000));
     const encoding = fc.record({ lengths: fc.array(length, { maxLength: 3 }), isRejected: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(encoding, { minLength: 20, maxLength: 60 }), (encodings) => {
         const taken = encodings.flatMap(({ lengths, isRejected }, number) => {
           const blobs = lengths.map((bytes) => Buffer.alloc(bytes, number + 1));

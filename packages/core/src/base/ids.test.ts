@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   compareKeys,
@@ -37,8 +37,8 @@ const text = fc.oneof(few, fc.string({ unit: 'binary' }));
 const namespace = fc.stringMatching(/^[a-z0-9][a-z0-9._-]{0,8}\.[0-9]{1,2}$/).map((drawn) => drawn as NamespaceId);
 
 describe('compareKeys', () => {
-  it('sorts strings by their UTF-8 bytes', () => {
-    fc.assert(
+  it('sorts strings by their UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(text, text, (left, right) => {
         expect(Math.sign(compareKeys(left, right))).toBe(Buffer.compare(Buffer.from(left), Buffer.from(right)));
       }),
@@ -53,8 +53,8 @@ describe('compareKeys', () => {
 });
 
 describe('a record key', () => {
-  it('returns its namespace and key for any key, also with NUL', () => {
-    fc.assert(
+  it('returns its namespace and key for any key, also with NUL', async () => {
+    await fc.assert(
       fc.property(namespace, text, (id, key) => {
         expect(namespaceIdOf(recordKey(id, key))).toBe(id);
         expect(plainKeyOf(recordKey(id, key))).toBe(key);
@@ -63,8 +63,8 @@ describe('a record key', () => {
     expect(plainKeyOf(recordKey('n.1' as NamespaceId, '\0a\0'))).toBe('\0a\0');
   });
 
-  it('is in the key range of its namespace only', () => {
-    fc.assert(
+  it('is in the key range of its namespace only', async () => {
+    await fc.assert(
       fc.property(namespace, namespace, text, (id, other, key) => {
         const found = recordKey(id, key);
         const isIn = (of: NamespaceId) =>

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { hashOfKey, KeyMap, seedKeyHash } from './key-map.ts';
 
 describe('a map of keys', () => {
-  it('does what a Map does', () => {
+  it('does what a Map does', async () => {
     const key = fc.integer({ min: 0, max: 150 }).map((at) => `ключ-${at}`);
     const steps = fc.array(fc.tuple(key, fc.option(fc.nat())), { minLength: 200, maxLength: 400 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const [map, model] = [new KeyMap<number>(), new Map<string, number>()];
         for (const [name, value] of all) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
 import { vector } from '../record/entries/record.testing.ts';
@@ -83,8 +83,8 @@ const step = fc.oneof(
 );
 
 describe('updates about claims', () => {
-  it('say what the sender has claimed, whichever of them are lost, late or repeated, and whoever restarts', () => {
-    fc.assert(
+  it('say what the sender has claimed, whichever of them are lost, late or repeated, and whoever restarts', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 50, maxLength: 150 }), (steps) => {
         const exchange = new Exchange();
         for (const take of steps) take(exchange);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../base/bytes.ts';
 import { requireShape, type Shape, text, wholeNumber } from '../base/shape.ts';
@@ -212,8 +212,8 @@ describe('an invalid message', () => {
     expect(isMessage(request([40, 'new', 1]))).toBe(true);
   });
 
-  it('never makes the check fail with another error', () => {
-    fc.assert(
+  it('never makes the check fail with another error', async () => {
+    await fc.assert(
       fc.property(
         fc.anything({
           withBigInt: true,
@@ -231,12 +231,12 @@ describe('an invalid message', () => {
     );
   });
 
-  it('never makes the check fail with another error, also if it is almost valid', { tags: 'ci' }, () => {
+  it('never makes the check fail with another error, also if it is almost valid', { tags: 'ci' }, async () => {
     const anything = fc.oneof(
       fc.anything(),
       fc.constantFrom(...each.map(([, message]) => message), vector, rows, bytes, 0, 7, '', null, true),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...each),
         fc.array(fc.tuple(fc.nat(), anything), { minLength: 1, maxLength: 3 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EMPTY_VECTOR } from '../record/causality/version-vector.ts';
 import { anyVector, vector } from '../record/entries/record.testing.ts';
@@ -8,8 +8,8 @@ import { vectorFromWire, vectorFromWireOrReuse, vectorToWire } from './vector-en
 const entries = (...list: [string, number][]) => list as unknown as WireVector;
 
 describe('a vector between nodes', () => {
-  it('can be restored from its entries', () => {
-    fc.assert(
+  it('can be restored from its entries', async () => {
+    await fc.assert(
       fc.property(anyVector, (drawn) => {
         expect(vectorFromWire(vectorToWire(drawn))).toEqual(drawn);
       }),
@@ -17,8 +17,8 @@ describe('a vector between nodes', () => {
     expect(vectorFromWire([])).toBe(EMPTY_VECTOR);
   });
 
-  it('is not made anew if it is the same as before', () => {
-    fc.assert(
+  it('is not made anew if it is the same as before', async () => {
+    await fc.assert(
       fc.property(anyVector, anyVector, (before, after) => {
         expect(vectorFromWireOrReuse(before, vectorToWire(after))).toEqual(after);
         expect(vectorFromWireOrReuse(before, vectorToWire(before))).toBe(before);

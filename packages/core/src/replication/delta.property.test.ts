@@ -1,7 +1,7 @@
 // @module-tag ci
 
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../base/bytes.ts';
 import { computeBlockSums, computeDeltaFromSums } from './block-sums.ts';
@@ -27,8 +27,8 @@ const edited = fc
   });
 
 describe('a delta from block sums', () => {
-  it('brings back the target, and takes a few blocks for each change', () => {
-    fc.assert(
+  it('brings back the target, and takes a few blocks for each change', async () => {
+    await fc.assert(
       fc.property(edited, ({ base, target }) => {
         const delta = computeDeltaFromSums(computeBlockSums(base), target, hash);
         expect(delta.length).toBeLessThan(16 * Math.sqrt(base.length));
@@ -53,8 +53,8 @@ describe('a delta from block sums', () => {
 });
 
 describe('a delta', () => {
-  it('brings back the target, and takes little more than the changes', () => {
-    fc.assert(
+  it('brings back the target, and takes little more than the changes', async () => {
+    await fc.assert(
       fc.property(edited, ({ base, target }) => {
         const delta = computeDelta(base, target, hash) as Uint8Array;
         expect(delta.length).toBeLessThan(600);
@@ -63,8 +63,8 @@ describe('a delta', () => {
     );
   });
 
-  it('never gives other bytes if it or its base is corrupt', () => {
-    fc.assert(
+  it('never gives other bytes if it or its base is corrupt', async () => {
+    await fc.assert(
       fc.property(edited, fc.boolean(), fc.nat(), fc.nat(255), ({ base, target }, isInBase, at, byte) => {
         const [delta, held] = [computeDelta(base, target, hash) as Uint8Array, base.slice()];
         const corrupt = isInBase ? held : delta;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { ALL_PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
@@ -30,8 +30,8 @@ const removal = fc.record({
 });
 
 describe('the summary of removed records', () => {
-  it('covers each of them in its partition, however it was built', () => {
-    fc.assert(
+  it('covers each of them in its partition, however it was built', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(removal, { maxLength: 3 }), { maxLength: 4 }), (passes) => {
         let summary: RemovedWrites = { seen: new Map() };
         for (const pass of passes) {

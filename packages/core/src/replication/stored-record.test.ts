@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../base/ids.ts';
 import { encodeRegister } from '../consensus/codec/register-codec.ts';
@@ -33,8 +33,8 @@ describe('a record is dead', () => {
     expect(deadFrom(record([written(2)], [entry]))).toBeUndefined();
   });
 
-  it('exactly when none of its values and ledger entries can be seen', () => {
-    fc.assert(
+  it('exactly when none of its values and ledger entries can be seen', async () => {
+    await fc.assert(
       fc.property(anyRecord, (stored) => {
         const ends = [
           ...stored.siblings.map(({ body, expiresAtMs }) => (body === null ? 0 : (expiresAtMs ?? Infinity))),

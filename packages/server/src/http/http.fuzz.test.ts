@@ -1,5 +1,5 @@
 import { isErrorCode } from '@meridian/core/base/errors';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from './http.testing.ts';
 
@@ -112,7 +112,7 @@ describe('the HTTP server', () => {
       'x',
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('PUT', 'POST', 'PATCH'),
         fc.constantFrom(...paths),
         type,
@@ -131,7 +131,7 @@ describe('the HTTP server', () => {
       .map((text) => text.toWellFormed())
       .filter((text) => text !== '.' && text !== '..');
     await fc.assert(
-      fc.asyncProperty(key, fc.string({ maxLength: 30 }), async (text, query) => {
+      fc.property(key, fc.string({ maxLength: 30 }), async (text, query) => {
         const path = `/kv/${encodeURIComponent(text)}`;
         const put = await opened.call('PUT', path, {
           headers: { 'content-type': 'application/json' },
@@ -175,7 +175,7 @@ describe('the HTTP server', () => {
       ),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('GET', 'PUT', 'DELETE'),
         fc.dictionary(name, value, { maxKeys: 4 }),
         async (method, headers) => {

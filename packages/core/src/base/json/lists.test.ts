@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { pausesOf } from '../coroutine.testing.ts';
 import { runToCompletion, STEP_LENGTH } from '../coroutine.ts';
@@ -8,10 +8,10 @@ const parsed = (text: string) => runToCompletion(parseLists(text, 100_000));
 const LONG_ROW = `["${'x'.repeat(STEP_LENGTH)}"]`;
 
 describe('an object of long lists', () => {
-  it('is parsed as by JSON.parse', () => {
+  it('is parsed as by JSON.parse', async () => {
     const cell = fc.oneof(fc.integer(), fc.string({ unit: fc.constantFrom(...'"\\[]{},a\n'.split('')) }));
     const rows = fc.array(fc.array(cell, { maxLength: 5 }), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(rows, rows, fc.nat(1), (some, few, indent) => {
         const many = Array.from({ length: 300 }, () => [...some, ['x'.repeat(500)]]).flat();
         const text = JSON.stringify({ few, many, 'a[': 1, none: [] }, null, indent);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Grant, VERBS, type Verb } from './grants.ts';
 import { allows, allowsAnythingIn, allowsOnCluster, permissionsOf } from './permissions.ts';
@@ -29,8 +29,8 @@ function covers({ verbs, namespace, prefix }: Grant, verb: Verb, name: string, k
 }
 
 describe('permissions', () => {
-  it('allow a key only if a grant covers it', () => {
-    fc.assert(
+  it('allow a key only if a grant covers it', async () => {
+    await fc.assert(
       fc.property(grants, fc.constantFrom(...VERBS), fc.constantFrom(...NAMES), (all, verb, name) => {
         const permissions = permissionsOf(all);
         for (const key of NAMES)
@@ -39,8 +39,8 @@ describe('permissions', () => {
     );
   });
 
-  it('allow a range only if every key in it is allowed', () => {
-    fc.assert(
+  it('allow a range only if every key in it is allowed', async () => {
+    await fc.assert(
       fc.property(grants, fc.constantFrom(...VERBS), fc.constantFrom(...NAMES), (all, verb, name) => {
         const permissions = permissionsOf(all);
         for (const prefix of ['', ...LETTERS, ...longer(LETTERS)]) {
@@ -52,8 +52,8 @@ describe('permissions', () => {
     );
   });
 
-  it('allow what concerns the whole cluster only with a grant on all keys of all namespaces', () => {
-    fc.assert(
+  it('allow what concerns the whole cluster only with a grant on all keys of all namespaces', async () => {
+    await fc.assert(
       fc.property(grants, fc.constantFrom(...VERBS), (all, verb) => {
         const isEverywhere = NAMES.every((name) =>
           NAMES.every((key) => all.some((one) => covers(one, verb, name, key))),
@@ -63,8 +63,8 @@ describe('permissions', () => {
     );
   });
 
-  it('show a namespace only if they allow something in it', () => {
-    fc.assert(
+  it('show a namespace only if they allow something in it', async () => {
+    await fc.assert(
       fc.property(grants, fc.constantFrom(...NAMES), (all, name) => {
         const isAny = VERBS.some((verb) => NAMES.some((key) => all.some((one) => covers(one, verb, name, key))));
         expect(allowsAnythingIn(permissionsOf(all), name)).toBe(isAny);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreName } from '../../base/ids.ts';
 import { majoritySize, preferenceList, type Replica } from './by-distance.ts';
@@ -44,11 +44,11 @@ describe('preferenceList', () => {
     expect(storesOf(preferenceList(replicas, here, rttMs))).toEqual(['c', 'a', 'b']);
   });
 
-  it('does not depend on the order of the regions, and does not change the input', () => {
+  it('does not depend on the order of the regions, and does not change the input', async () => {
     const regions = ['us-east', 'eu-central', 'us-west', 'ap-northeast', 'unknown', 'dead'];
     const all = regions.flatMap((region) => replica(region, `${region}-1`));
     const expected = preferenceList(all, here, rttMs);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.shuffledSubarray(all, { minLength: all.length }), (shuffled) => {
         const before = [...shuffled];
         expect(preferenceList(shuffled, here, rttMs)).toEqual(expected);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../../server/src/adapters/system/xxh3-hashes.ts';
 import type { RegionName, StoreName } from '../../base/ids.ts';
@@ -55,8 +55,8 @@ function canBeApart(
 }
 
 describe('two layouts in force', () => {
-  it('any two quorums of neighbouring phases have a store in common', () => {
-    fc.assert(
+  it('any two quorums of neighbouring phases have a store in common', async () => {
+    await fc.assert(
       fc.property(layout, layout, placed, (first, second, wanted) => {
         const [before, after] = [tableOf(first), tableOf(second)];
         for (const phase of PHASES) {
@@ -78,8 +78,8 @@ describe('two layouts in force', () => {
     );
   });
 
-  it('so have those of a phase and of the one in which the way back begins', { tags: 'ci' }, () => {
-    fc.assert(
+  it('so have those of a phase and of the one in which the way back begins', { tags: 'ci' }, async () => {
+    await fc.assert(
       fc.property(layout, layout, placed, (first, second, wanted) => {
         const [before, after] = [tableOf(first), tableOf(second)];
         for (const phase of PHASES) {
@@ -106,8 +106,8 @@ describe('two layouts in force', () => {
     expect(canBeApart(now!, one, then!, other)).toBe(true);
   });
 
-  it('whoever serves a key in a phase has got all writes since the phase before', () => {
-    fc.assert(
+  it('whoever serves a key in a phase has got all writes since the phase before', async () => {
+    await fc.assert(
       fc.property(layout, layout, placed, (first, second, wanted) => {
         const [before, after] = [tableOf(first), tableOf(second)];
         for (const phase of PHASES.slice(1)) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CheapestMoves, type TokenMove } from './cheapest-moves.ts';
 import { PARTITIONS } from './partition.ts';
@@ -51,8 +51,8 @@ const affinities = fc
 
 it('the cheapest moves are those of a search from the beginning, also where others are as cheap', {
   tags: 'ci',
-}, () => {
-  fc.assert(
+}, async () => {
+  await fc.assert(
     fc.property(affinities, fc.array(fc.nat(20), { minLength: 7, maxLength: 7 }), (affinity, shifts) => {
       const stores = affinity.map((_row, store) => store);
       const best = (token: number) =>

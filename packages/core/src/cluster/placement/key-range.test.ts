@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareKeys } from '../../base/ids.ts';
 import { endOfPrefix } from './key-range.ts';
@@ -19,8 +19,8 @@ const letters = [
 const text = fc.string({ unit: fc.constantFrom(...letters), maxLength: 4 });
 
 describe('endOfPrefix', () => {
-  it('ends the range of exactly the strings that begin with the prefix', () => {
-    fc.assert(
+  it('ends the range of exactly the strings that begin with the prefix', async () => {
+    await fc.assert(
       fc.property(text, text, (prefix, other) => {
         const end = endOfPrefix(prefix);
         for (const candidate of [other, prefix + other, prefix.slice(0, -1) + other].filter((each) =>
@@ -35,8 +35,8 @@ describe('endOfPrefix', () => {
     );
   });
 
-  it('is above the prefix, does not begin with it, and is not longer', () => {
-    fc.assert(
+  it('is above the prefix, does not begin with it, and is not longer', async () => {
+    await fc.assert(
       fc.property(text, (prefix) => {
         const end = endOfPrefix(prefix);
         if (end === undefined) return;

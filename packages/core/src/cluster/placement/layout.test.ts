@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { RegionName, StoreName } from '../../base/ids.ts';
 import {
@@ -64,8 +64,8 @@ describe('checkPlacement', () => {
     expect(checked).toEqual({ placement: { 'us-east': 1 } });
   });
 
-  it('accepts only valid placements, for any JSON value', () => {
-    fc.assert(
+  it('accepts only valid placements, for any JSON value', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.jsonValue(),

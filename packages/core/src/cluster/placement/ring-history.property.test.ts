@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../test/support/runs.ts';
 import { testHash } from './hash.testing.ts';
@@ -46,8 +46,8 @@ describe('a ring that is changed again and again', () => {
   it.each([
     { which: 'of capacities 1 to 4', capacity: fc.integer({ min: 1, max: 4 }), rounding: 0 },
     { which: 'of capacities far apart', capacity: unevenCapacity, rounding: 1 },
-  ])('stays balanced, and moves at most 1.1 x the share of the changed store, with stores $which', (each) => {
-    fc.assert(
+  ])('stays balanced, and moves at most 1.1 x the share of the changed store, with stores $which', async (each) => {
+    await fc.assert(
       fc.property(stores(1, each.capacity), changes(each.capacity), (first, later) => {
         let all: readonly LayoutStore[] = first;
         let ring = buildRing(all, testHash);
@@ -64,9 +64,9 @@ describe('a ring that is changed again and again', () => {
     );
   });
 
-  it('stays balanced if several stores are added and removed at once, in any order', () => {
+  it('stays balanced if several stores are added and removed at once, in any order', async () => {
     const twoSets = stores(2).chain((all) => fc.tuple(fc.subarray(all), fc.shuffledSubarray(all, { minLength: 1 })));
-    fc.assert(
+    await fc.assert(
       fc.property(twoSets, ([before, after]) => {
         const ring = changeRing(buildRing(before, testHash), after, testHash);
         expectBalance(ring, after);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../test/support/runs.ts';
 import { testHash } from './hash.testing.ts';
@@ -24,12 +24,12 @@ const MOVED_BEYOND_SHARE_MAX = 0.04;
 const expectBalanceOf = (all: readonly LayoutStore[]): void => expectBalance(buildRing(all, testHash), all);
 
 describe('balance', () => {
-  it('is within 5% of the capacity share, or within one partition, for any stores', () => {
-    fc.assert(fc.property(stores(1), expectBalanceOf), { numRuns: runs(100) });
+  it('is within 5% of the capacity share, or within one partition, for any stores', async () => {
+    await fc.assert(fc.property(stores(1), expectBalanceOf), { numRuns: runs(100) });
   });
 
-  it('holds for fractional capacities that differ a lot', () => {
-    fc.assert(fc.property(stores(1, unevenCapacity), expectBalanceOf), { numRuns: runs(50) });
+  it('holds for fractional capacities that differ a lot', async () => {
+    await fc.assert(fc.property(stores(1, unevenCapacity), expectBalanceOf), { numRuns: runs(50) });
   });
 
   it('holds for names that differ only in their last letter', () => {
@@ -40,11 +40,11 @@ describe('balance', () => {
 });
 
 describe('the ring', () => {
-  it('does not depend on the order in which stores are listed', () => {
+  it('does not depend on the order in which stores are listed', async () => {
     const shuffled = stores(2).chain((all) =>
       fc.tuple(fc.constant(all), fc.shuffledSubarray(all, { minLength: all.length })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, ([all, turned]) => {
         expect(buildRing(turned, testHash)).toEqual(buildRing(all, testHash));
       }),
@@ -52,8 +52,8 @@ describe('the ring', () => {
     );
   });
 
-  it('gives lists of distinct stores that begin with the owner of the token; longer lists extend shorter ones', () => {
-    fc.assert(
+  it('gives lists of distinct stores that begin with the owner of the token; longer lists extend shorter ones', async () => {
+    await fc.assert(
       fc.property(stores(1), fc.integer({ min: 0, max: PARTITIONS - 1 }), (all, at) => {
         const ring = buildRing(all, testHash);
         const whole = chooseReplicas(ring, at as Partition, all.length + 1);
@@ -69,8 +69,8 @@ describe('the ring', () => {
 });
 
 describe('movement', () => {
-  it('when a store is added or removed is at most its share plus 4% of the ring, for any stores', () => {
-    fc.assert(
+  it('when a store is added or removed is at most its share plus 4% of the ring, for any stores', async () => {
+    await fc.assert(
       fc.property(stores(2), ([changed, ...others]) => {
         const all = [changed!, ...others];
         const moved = movedBetween(buildRing(others, testHash), buildRing(all, testHash));

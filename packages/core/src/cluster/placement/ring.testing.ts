@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { runToCompletion } from '../../base/coroutine.ts';
 import type { RegionName, StoreName } from '../../base/ids.ts';

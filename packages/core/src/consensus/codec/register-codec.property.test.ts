@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../test/support/runs.ts';
 import { MalformedBytes } from '../../base/bytes.ts';
@@ -101,8 +101,8 @@ function byBallot(left: Proposal, right: Proposal): number {
 }
 
 describe('any register', () => {
-  it('can be decoded', () => {
-    fc.assert(
+  it('can be decoded', async () => {
+    await fc.assert(
       fc.property(anyState, (state) => {
         expect(opened(decodeRegister(encodeRegister(state)))).toEqual(state);
       }),
@@ -110,8 +110,8 @@ describe('any register', () => {
     );
   });
 
-  it('has a value with the same fields, whichever is read first', () => {
-    fc.assert(
+  it('has a value with the same fields, whichever is read first', async () => {
+    await fc.assert(
       fc.property(anyValue, fc.boolean(), (value, isWholeFirst) => {
         const read = decodeValueLazily(encodeRegisterValue(value));
         if (isWholeFirst) expect(read?.requests).toEqual(value.requests);
@@ -122,8 +122,8 @@ describe('any register', () => {
     );
   });
 
-  it('has the same bytes whether it is marked as chosen before or after encoding', () => {
-    fc.assert(
+  it('has the same bytes whether it is marked as chosen before or after encoding', async () => {
+    await fc.assert(
       fc.property(anyState, anyBallot, fc.boolean(), (state, other, isOther) => {
         const ballot = isOther ? other : (state.accepted?.ballot ?? other);
         const { state: after, changed } = commit(state, { kind: 'commit', ballot });
@@ -133,8 +133,8 @@ describe('any register', () => {
     );
   });
 
-  it('says whether the key is absent, and what its writer had seen, without being decoded', () => {
-    fc.assert(
+  it('says whether the key is absent, and what its writer had seen, without being decoded', async () => {
+    await fc.assert(
       fc.property(anyState, (state) => {
         const bytes = encodeRegister(state);
         const { accepted } = state;
@@ -148,8 +148,8 @@ describe('any register', () => {
     );
   });
 
-  it('is dead once its bodies have expired, and without any is needed while it remembers idempotency keys', () => {
-    fc.assert(
+  it('is dead once its bodies have expired, and without any is needed while it remembers idempotency keys', async () => {
+    await fc.assert(
       fc.property(anyState, (state) => {
         const { accepted, committed, missed } = state;
         const ends = [accepted, committed].map((one) => (one?.value?.body ? (one.value.expiresAtMs ?? Infinity) : 0));
@@ -163,9 +163,9 @@ describe('any register', () => {
     );
   });
 
-  it('counts with the body or the results that it has once its intent commits', () => {
+  it('counts with the body or the results that it has once its intent commits', async () => {
     const anyNext = fc.option(anyValue, { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyBallot,
         anyValue,
@@ -192,8 +192,8 @@ describe('any register', () => {
     );
   });
 
-  it('has the same ballots if only these are read', () => {
-    fc.assert(
+  it('has the same ballots if only these are read', async () => {
+    await fc.assert(
       fc.property(anyState, (state) => {
         const { accepted, committed } = decodeBallots(encodeRegister(state));
         expect([accepted, committed]).toEqual([state.accepted?.ballot, state.committed?.ballot]);
@@ -229,10 +229,10 @@ function isValid({ promised, accepted, committed, isHearsay }: RegisterState): b
 describe('invalid bytes', () => {
   const drawn = fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 3 });
 
-  it('are rejected, unless they are a valid state by chance: corrupt states', { tags: 'ci' }, () => {
-    const states = fc.sample(anyState, 300).map(encodeRegister);
+  it('are rejected, unless they are a valid state by chance: corrupt states', { tags: 'ci' }, async () => {
+    const states = (await fc.sample(anyState, { numRuns: 300 })).map(encodeRegister);
     let read = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), drawn, (which, changes) => {
         const bytes = [...(states[which % states.length] as Uint8Array)];
         for (const [kind, place, byte] of changes) {
@@ -250,9 +250,9 @@ describe('invalid bytes', () => {
     expect(read).toBeGreaterThan(FUZZ_RUNS / 100);
   });
 
-  it('are rejected, unless they are a valid state by chance: random bytes', () => {
+  it('are rejected, unless they are a valid state by chance: random bytes', async () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 4 }), fc.nat({ max: 255 })), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(noise, (bytes) => {
         readOrReject(Uint8Array.from([2, ...bytes]));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { StoreId, StoreName } from '../../base/ids.ts';
@@ -92,10 +92,10 @@ describe('questions to a replica', () => {
     }
   });
 
-  it('are rejected for random bytes, unless these are valid by chance', { tags: 'ci' }, () => {
+  it('are rejected for random bytes, unless these are valid by chance', { tags: 'ci' }, async () => {
     const whole = encodeQuestions(questions);
     let read = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: whole.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
         const corrupt = whole.slice();
         corrupt[at] = byte;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { Accept, Member, PaxosReply, Prepare, Query, Question } from '../paxos/messages.ts';
@@ -106,10 +106,10 @@ describe('replies of a replica', () => {
       );
   });
 
-  it('are rejected for random bytes, unless these are valid by chance', () => {
+  it('are rejected for random bytes, unless these are valid by chance', async () => {
     const whole = encodeReplies(asked, told);
     let read = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: whole.length - 1 }), fc.nat({ max: 255 }), (at, byte) => {
         const corrupt = whole.slice();
         corrupt[at] = byte;

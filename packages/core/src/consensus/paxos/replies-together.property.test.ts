@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId, StoreName } from '../../base/ids.ts';
 import { NO_COMPRESSION } from '../../record/values/compressed-value.testing.ts';
@@ -81,9 +81,9 @@ describe.each([
     },
   },
 ])('as many replies to $what as are needed', ({ replies, start }) => {
-  it('have the same effect together as one after another', () => {
+  it('have the same effect together as one after another', async () => {
     const seen = { decided: 0, open: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(1, 3, 5), replies, conditions, (count, all, condition) => {
         const members = MEMBERS.slice(0, count);
         const required = (count >> 1) + 1;

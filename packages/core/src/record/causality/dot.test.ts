@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { dot } from '../entries/record.testing.ts';
 import { compareDots, sameDot } from './dot.ts';
 
 describe('a dot', () => {
-  it('stands in one total order', () => {
+  it('stands in one total order', async () => {
     const few = fc
       .tuple(fc.constantFrom('aaa', 'bbb', 'Bbb'), fc.integer({ min: 1, max: 12 }))
       .map(([store, sequence]) => dot(store, sequence));
-    fc.assert(
+    await fc.assert(
       fc.property(few, few, few, (one, two, three) => {
         expect(Math.sign(compareDots(one, two))).toBe(0 - Math.sign(compareDots(two, one)));
         expect(compareDots(one, two) === 0).toBe(sameDot(one, two));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { anyRecord, dot, record, sibling } from '../entries/record.testing.ts';
 import { nextTimeMs, TIME_MS_MAX } from './hybrid-clock.ts';
@@ -20,8 +20,8 @@ describe('nextTimeMs', () => {
     ).toBe(7_001);
   });
 
-  it('is a time that the wire takes, for any clock and record', () => {
-    fc.assert(
+  it('is a time that the wire takes, for any clock and record', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true }), anyRecord, (wallMs, held) => {
         const timeMs = nextTimeMs(wallMs, held);
         expect(Number.isSafeInteger(timeMs) && timeMs >= 0 && timeMs <= TIME_MS_MAX).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreId } from '../../base/ids.ts';
 import { dot, vector } from '../entries/record.testing.ts';
@@ -14,8 +14,8 @@ describe('a version vector', () => {
     expect(covers(vector({ a: 3 }), dot('b', 1))).toBe(false);
   });
 
-  it('descends exactly what is nowhere above it: entry by entry', () => {
-    fc.assert(
+  it('descends exactly what is nowhere above it: entry by entry', async () => {
+    await fc.assert(
       fc.property(any, any, (left, right) => {
         const isAbove = (['a', 'b', 'c', 'd'] as StoreId[]).some(
           (store) => sequenceIn(right, store) > sequenceIn(left, store),
@@ -26,8 +26,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('joins to the least that descends both, and changes neither', () => {
-    fc.assert(
+  it('joins to the least that descends both, and changes neither', async () => {
+    await fc.assert(
       fc.property(any, any, any, (left, right, above) => {
         const [before, other] = [new Map(left), new Map(right)];
         const joined = join(left, right);
@@ -39,8 +39,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('meets in the greatest that both descend', () => {
-    fc.assert(
+  it('meets in the greatest that both descend', async () => {
+    await fc.assert(
       fc.property(any, any, any, (left, right, below) => {
         const met = meet(left, right);
         expect(descends(left, met) && descends(right, met)).toBe(true);
@@ -49,8 +49,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('is itself where a join brings nothing: nobody writes a record for that', () => {
-    fc.assert(
+  it('is itself where a join brings nothing: nobody writes a record for that', async () => {
+    await fc.assert(
       fc.property(any, any, (left, right) => {
         if (left.size > 0) expect(join(left, right) === left).toBe(descends(left, right));
       }),

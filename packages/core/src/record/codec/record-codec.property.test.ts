@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../test/support/runs.ts';
 import { MalformedBytes } from '../../base/bytes.ts';
@@ -16,8 +16,8 @@ import { addRecordToSession, decodeRecord, decodeSequence, decodeVector, encodeR
 const FUZZ_RUNS = runs(60_000);
 
 describe('any record', () => {
-  it('can be decoded, and so can its vector alone', () => {
-    fc.assert(
+  it('can be decoded, and so can its vector alone', async () => {
+    await fc.assert(
       fc.property(anyRecord, (record) => {
         const bytes = encodeRecord(record);
         expect(decodeRecord(bytes)).toEqual(record);
@@ -29,8 +29,8 @@ describe('any record', () => {
     );
   });
 
-  it('shows what a session has seen of it without being decoded', () => {
-    fc.assert(
+  it('shows what a session has seen of it without being decoded', async () => {
+    await fc.assert(
       fc.property(anyRecord, anyVector, (record, token) => {
         const seen = new Map(token);
         addRecordToSession(seen, encodeRecord(record));
@@ -39,9 +39,9 @@ describe('any record', () => {
     );
   });
 
-  it('has the same bytes, whatever the order of its vectors', () => {
+  it('has the same bytes, whatever the order of its vectors', async () => {
     const turned = (vector: VersionVector) => new Map([...vector].reverse());
-    fc.assert(
+    await fc.assert(
       fc.property(anyRecord, (record) => {
         const siblings = record.siblings.map((sibling) => ({ ...sibling, session: turned(sibling.session) }));
         const other = { ...record, vector: turned(record.vector), siblings };
@@ -110,13 +110,12 @@ function isWithinLimits({ dot, timeMs, expiresAtMs, contentType, session }: Sibl
 }
 
 describe('invalid bytes', () => {
-  it('are rejected, unless they are a valid record by chance: corrupt records', { tags: 'ci' }, () => {
-    const records = fc
-      .sample(anyRecord, 300)
+  it('are rejected, unless they are a valid record by chance: corrupt records', { tags: 'ci' }, async () => {
+    const records = (await fc.sample(anyRecord, { numRuns: 300 }))
       .map(encodeRecord)
       .filter((bytes) => bytes.length < 1000);
     let read = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), mutations, (which, drawn) => {
         if (readOrReject(mutate(records[which % records.length] as Uint8Array, drawn))) read += 1;
       }),
@@ -126,9 +125,9 @@ describe('invalid bytes', () => {
     expect(read).toBeGreaterThan(FUZZ_RUNS / 100);
   });
 
-  it('are rejected, unless they are a valid record by chance: random bytes', () => {
+  it('are rejected, unless they are a valid record by chance: random bytes', async () => {
     const noise = fc.array(fc.oneof(fc.nat({ max: 8 }), fc.nat({ max: 255 })), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(noise, (bytes) => {
         readOrReject(Uint8Array.from([1, ...bytes]));
       }),
@@ -136,9 +135,9 @@ describe('invalid bytes', () => {
     );
   });
 
-  it('are rejected or have a vector if only the vector is read', () => {
-    const records = fc.sample(anyRecord, 100).map(encodeRecord);
-    fc.assert(
+  it('are rejected or have a vector if only the vector is read', async () => {
+    const records = (await fc.sample(anyRecord, { numRuns: 100 })).map(encodeRecord);
+    await fc.assert(
       fc.property(fc.nat(), mutations, (which, drawn) => {
         const bytes = mutate(records[which % records.length] as Uint8Array, drawn);
         try {

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Sequence } from '../../base/ids.ts';
 import type { Context } from '../causality/context.ts';
 import { type Dot, dotText } from '../causality/dot.ts';
@@ -163,11 +163,10 @@ export function play(history: readonly Step[], isLastWriterWins: boolean, upgrad
 }
 
 /** For the mutations of the simulator. */
-export function runSeed(seed: number): { readonly failure: { readonly message: string } | undefined } {
-  const { failed, errorInstance } = fc.check(fc.property(steps, fc.boolean(), upgradeTimes, play), {
-    seed,
-    numRuns: 200,
-    endOnFailure: true,
-  });
-  return { failure: failed ? { message: String(errorInstance) } : undefined };
+export function runSeed(seed: number): Promise<{ readonly failure: { readonly message: string } | undefined }> {
+  const property = fc.property(steps, fc.boolean(), upgradeTimes, play);
+  return fc.assert(property, { seed, numRuns: 200, endOnFailure: true }).then(
+    () => ({ failure: undefined }),
+    (error: Error) => ({ failure: { message: String(error.cause) } }),
+  );
 }

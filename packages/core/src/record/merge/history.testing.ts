@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { type Context, contextOfOneSibling } from '../causality/context.ts';
 import { type Dot, dotText, sameDot } from '../causality/dot.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { dotText } from '../causality/dot.ts';
 import { covers, descends, sameVector } from '../causality/version-vector.ts';
@@ -31,22 +31,22 @@ type Four = [VersionedRecord, VersionedRecord, VersionedRecord, VersionedRecord]
 const four = states as fc.Arbitrary<Four>;
 
 describe('the algebra of merge', () => {
-  it('is commutative', () => {
-    fc.assert(
+  it('is commutative', async () => {
+    await fc.assert(
       fc.property(four, ([left, right]) => equal(merge(left, right), merge(right, left))),
       RUNS,
     );
   });
 
-  it('is associative', () => {
-    fc.assert(
+  it('is associative', async () => {
+    await fc.assert(
       fc.property(four, ([one, two, three]) => equal(merge(merge(one, two), three), merge(one, merge(two, three)))),
       RUNS,
     );
   });
 
-  it('is idempotent, and says so: a second merge of the same changes nothing', () => {
-    fc.assert(
+  it('is idempotent, and says so: a second merge of the same changes nothing', async () => {
+    await fc.assert(
       fc.property(four, ([left, right]) => {
         const once = merge(left, right);
         for (const again of [left, right, once]) {
@@ -59,8 +59,8 @@ describe('the algebra of merge', () => {
     );
   });
 
-  it('says that a record changed exactly where its bytes did', () => {
-    fc.assert(
+  it('says that a record changed exactly where its bytes did', async () => {
+    await fc.assert(
       fc.property(four, ([left, right]) => {
         const { record, changed, equalsIncoming } = mergeRecords(left, right);
         expect(changed).toBe(bytesOf(record) !== bytesOf(left));
@@ -70,15 +70,15 @@ describe('the algebra of merge', () => {
     );
   });
 
-  it('keeps the invariants of a record', () => {
-    fc.assert(
+  it('keeps the invariants of a record', async () => {
+    await fc.assert(
       fc.property(four, ([one, two, three]) => expectValid(merge(merge(one, two), three))),
       RUNS,
     );
   });
 
-  it('takes records that hold nothing for none', () => {
-    fc.assert(
+  it('takes records that hold nothing for none', async () => {
+    await fc.assert(
       fc.property(four, ([one]) => {
         equal(mergeRecords(undefined, one).record, one);
         equal(merge(one, EMPTY_RECORD), one);
@@ -89,23 +89,23 @@ describe('the algebra of merge', () => {
 });
 
 describe('merge and the happened-before oracle', () => {
-  it('agree on which values stand side by side, at every replica', { tags: 'ci' }, () => {
-    fc.assert(
+  it('agree on which values stand side by side, at every replica', { tags: 'ci' }, async () => {
+    await fc.assert(
       fc.property(history, (steps) => expectAsOracle(play(steps))),
       { numRuns: 1000 },
     );
   });
 
-  it('agree whatever a namespace keeps in its ledger', { tags: 'ci' }, () => {
-    fc.assert(
+  it('agree whatever a namespace keeps in its ledger', { tags: 'ci' }, async () => {
+    await fc.assert(
       fc.property(history, (steps) => expectAsOracle(play(steps, KEEP_FOR_EVER))),
       RUNS,
     );
   });
 
-  it('agree where all replicas come together, in whatever order; the winner is the same everywhere', () => {
+  it('agree where all replicas come together, in whatever order; the winner is the same everywhere', async () => {
     const orders = fc.shuffledSubarray([0, 1, 2, 3], { minLength: REPLICAS, maxLength: REPLICAS });
-    fc.assert(
+    await fc.assert(
       fc.property(history, orders, orders, (steps, first, second) => {
         const outcome = play(steps, KEEP_FOR_EVER);
         const [left, right] = [first, second].map((order) => gather(outcome, order)) as [
@@ -121,8 +121,8 @@ describe('merge and the happened-before oracle', () => {
     );
   });
 
-  it('lose nothing that the other side has not seen', () => {
-    fc.assert(
+  it('lose nothing that the other side has not seen', async () => {
+    await fc.assert(
       fc.property(four, ([left, right]) => {
         const kept = new Set(namesOf(merge(left, right)));
         for (const [side, other] of [
@@ -164,8 +164,8 @@ function union(sets: readonly ReadonlySet<string>[]): ReadonlySet<string> {
 
 describe('a merge under a claim', () => {
   /** Claims like those of a store that has merged the records themselves, and some of others. */
-  it('takes nothing that is under the claim and not held, and all else as without it', () => {
-    fc.assert(
+  it('takes nothing that is under the claim and not held, and all else as without it', async () => {
+    await fc.assert(
       fc.property(four, ([local, incoming, claimed]) => {
         const { record } = mergeRecords(local, incoming, claimed.vector);
         const plain = merge(local, incoming);
@@ -178,8 +178,8 @@ describe('a merge under a claim', () => {
     );
   });
 
-  it('leaves a forgotten record forgotten, where all that comes in was known', () => {
-    fc.assert(
+  it('leaves a forgotten record forgotten, where all that comes in was known', async () => {
+    await fc.assert(
       fc.property(states, ([incoming]) => {
         if (!incoming || incoming.ledger.length > 0) return;
         const outcome = mergeRecords(undefined, incoming, incoming.vector);

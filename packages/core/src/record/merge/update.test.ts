@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { contextOfOneSibling, EMPTY_CONTEXT } from '../causality/context.ts';
 import { dotText } from '../causality/dot.ts';
@@ -22,8 +22,8 @@ describe('a blind write', () => {
     expect(after.vector).toEqual(vector({ a: 1, b: 1, c: 1 }));
   });
 
-  it('leaves one value and no siblings, on whatever record and however often', () => {
-    fc.assert(
+  it('leaves one value and no siblings, on whatever record and however often', async () => {
+    await fc.assert(
       fc.property(anyRecord, fc.integer({ min: 1, max: 5 }), (held, times) => {
         let after: VersionedRecord = held;
         for (let sequence = 1; sequence <= times; sequence++)
@@ -34,8 +34,8 @@ describe('a blind write', () => {
     );
   });
 
-  it('makes siblings of none but writes of other replicas', () => {
-    fc.assert(
+  it('makes siblings of none but writes of other replicas', async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const blind = steps.map((step) => (step.kind === 'write' ? { ...step, read: undefined } : step));
         for (const state of play(blind).states) {
@@ -77,8 +77,8 @@ describe('a write with a context', () => {
     ]);
   });
 
-  it('wins against all that its replica holds', () => {
-    fc.assert(
+  it('wins against all that its replica holds', async () => {
+    await fc.assert(
       fc.property(anyRecord, fc.nat(), (held, wallMs) => {
         const isAtEnd = held.siblings.some(({ timeMs }) => timeMs >= 2 ** 48 - 2);
         const after = updateRecord(held, EMPTY_CONTEXT, value, dot('zzzzz.1', 1), wallMs);
@@ -186,8 +186,8 @@ describe('a write in a last-writer-wins namespace', () => {
     expect(ledgerNames(after)).toEqual(names(full));
   });
 
-  it('keeps every value readable, in the end, but those that a writer replaced after it had seen them win', () => {
-    fc.assert(
+  it('keeps every value readable, in the end, but those that a writer replaced after it had seen them win', async () => {
+    await fc.assert(
       fc.property(history, (steps) => {
         const outcome = play(steps, { keepMs: Number.MAX_SAFE_INTEGER });
         const met = outcome.records.reduce(

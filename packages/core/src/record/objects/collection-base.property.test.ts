@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import { textOfUtf8, utf8BytesOf } from '../../base/texts.ts';

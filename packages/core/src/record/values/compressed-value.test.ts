@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, MalformedBytes } from '../../base/bytes.ts';
 import { readEncodedValue, writeValue } from '../../consensus/codec/register-value-codec.ts';
@@ -80,9 +80,9 @@ describe('a compressed value', () => {
     for (const corrupt of corruptForms()) expect(() => read(corrupt)).toThrow(MalformedBytes);
   });
 
-  it('gives back any bytes with their type', () => {
+  it('gives back any bytes with their type', async () => {
     const values = fc.record({ body: fc.uint8Array(), contentType: fc.string({ unit: 'grapheme-ascii' }) });
-    fc.assert(
+    await fc.assert(
       fc.property(values, (value) => {
         expect(decompressed(BACKWARDS.compress(value), BACKWARDS.decompress)).toEqual(value);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { mergeJson } from './merge-json.ts';
 
@@ -50,8 +50,8 @@ const { object } = fc.letrec<{ value: string; object: string }>((tie) => ({
 }));
 
 describe('a merge patch', () => {
-  it('gives what the standard says, with all digits', () => {
-    fc.assert(
+  it('gives what the standard says, with all digits', async () => {
+    await fc.assert(
       fc.property(object, object, (target, patch) => {
         const result = mergeJson(new TextEncoder().encode(target), new TextEncoder().encode(patch));
         expect(parsed(new TextDecoder().decode(result))).toEqual(oracle(parsed(target), parsed(patch)));
@@ -60,9 +60,9 @@ describe('a merge patch', () => {
     );
   });
 
-  it('changes no byte that it does not name, except for space before commas', () => {
+  it('changes no byte that it does not name, except for space before commas', async () => {
     const compact = (text: string) => text.replaceAll(/\s+,/g, ',');
-    fc.assert(
+    await fc.assert(
       fc.property(object, (target) => {
         const result = mergeJson(new TextEncoder().encode(target), new TextEncoder().encode('{"new":null}'));
         expect(compact(new TextDecoder().decode(result))).toBe(compact(target));

@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readRecordDeadAtMs } from '../codec/record-codec.ts';
 import { checkChanges } from '../entries/check-changes.ts';
@@ -40,7 +40,7 @@ const history = fc.array(fc.oneof(fc.record({ at, act }), fc.record({ from: at, 
 });
 
 describe('records with changes', () => {
-  it('become equal bytes in whatever order they are merged, and show nothing once they are dead', () => {
+  it('become equal bytes in whatever order they are merged, and show nothing once they are dead', async () => {
     const play = (
       steps: typeof history extends fc.Arbitrary<infer Coroutine> ? Coroutine : never,
       isLww: boolean,
@@ -67,10 +67,10 @@ describe('records with changes', () => {
       replicas.nowMs = (record && readRecordDeadAtMs(replicas.bytes[2] as Uint8Array)) ?? -1;
       if (replicas.nowMs >= 0) expect(replicas.values(2)).toEqual([]);
     };
-    fc.assert(fc.property(history, fc.boolean(), play), { numRuns: 300 });
+    await fc.assert(fc.property(history, fc.boolean(), play), { numRuns: 300 });
   });
 
-  it('show in one region what RFC 7396 makes of the same merges', () => {
+  it('show in one region what RFC 7396 makes of the same merges', async () => {
     const play = (first: object, patches: readonly object[]): void => {
       const replicas = new Replicas();
       replicas.write(0, put(first), ...patches.map((fields) => merge(fields)));
@@ -80,6 +80,6 @@ describe('records with changes', () => {
       );
       expect(replicas.values()).toEqual([JSON.parse(Buffer.from(expected).toString())]);
     };
-    fc.assert(fc.property(patch, fc.array(patch, { maxLength: 8 }), play), { numRuns: 300 });
+    await fc.assert(fc.property(patch, fc.array(patch, { maxLength: 8 }), play), { numRuns: 300 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeRecord } from '../codec/record-codec.ts';
 import { NO_COMPRESSION } from '../values/compressed-value.testing.ts';
@@ -74,7 +74,7 @@ describe.each([false, true])('random histories, where the last writer wins: %s',
     }
   }
 
-  it('show the same with erasures as without, and keep nothing else unreported', () => {
+  it('show the same with erasures as without, and keep nothing else unreported', async () => {
     const property = fc.property(steps, (history) => {
       const [plain, erased] = [new Replicas(isLww), new Replicas(isLww)];
       for (const [number, step] of history.entries()) {
@@ -87,6 +87,6 @@ describe.each([false, true])('random histories, where the last writer wins: %s',
         }
       }
     });
-    fc.assert(property, { numRuns: 50 });
+    await fc.assert(property, { numRuns: 50 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { merge, put, Replicas } from './replicas.testing.ts';
 
@@ -13,8 +13,8 @@ const numbersIn = (json: unknown) => JSON.stringify(json).match(/\d+/g) ?? [];
 
 it('shows every number that was written, or has it in the ledger, unless somebody who saw it has replaced it', {
   tags: 'ci',
-}, () => {
-  fc.assert(
+}, async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 16, size: 'max' }), (steps) => {
       const replicas = new Replicas(true);
       replicas.write(0, put({ a: 0, b: 0 }));

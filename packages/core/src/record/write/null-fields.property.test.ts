@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { add, merge, put, Replicas, remove } from './replicas.testing.ts';
 
@@ -11,7 +11,7 @@ const step = fc.record({
   heals: fc.boolean(),
 });
 
-it('a field that is null meets other writes as one that is true does', () => {
+it('a field that is null meets other writes as one that is true does', async () => {
   const isAlike = fc.property(fc.array(step), (steps) => {
     const shownWith = (value: string): string => {
       const replicas = new Replicas();
@@ -31,5 +31,5 @@ it('a field that is null meets other writes as one that is true does', () => {
     };
     expect(shownWith('null')).toBe(shownWith('true').replaceAll('true', 'null'));
   });
-  fc.assert(isAlike, { numRuns: 60 });
+  await fc.assert(isAlike, { numRuns: 60 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   compareKeys,
@@ -72,9 +72,9 @@ const rows: fc.Arbitrary<Rows> = fc
   .map((drawn) => new Map(drawn.map(([key, version]) => [recordKey(ID, `key-${key}`), version])));
 
 describe('digests of ranges', () => {
-  it('show each difference between two stores, and nothing else', () => {
+  it('show each difference between two stores, and nothing else', async () => {
     const changes = fc.array(fc.tuple(fc.nat(300), fc.nat(3)), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(rows, changes, fc.constantFrom(4, 16), (left, changed, keys) => {
         const right = new Map(left);
         for (const [at, version] of changed) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId, StoreName } from '../../base/ids.ts';
 import { encodeRegister } from '../../consensus/codec/register-codec.ts';
@@ -97,9 +97,9 @@ describe('deleted keys that replicas leave out', () => {
     maxLength: 5,
   });
 
-  it('are absent if no page of a majority shows them', () => {
+  it('are absent if no page of a majority shows them', async () => {
     let leftOut = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(proposals, (made) => {
         const rounds = made.map((one, at) => {
           const written: Proposal = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Sequence, StoreId } from '../../base/ids.ts';
 import {
@@ -20,8 +20,8 @@ const anyWrite = fc.tuple(fc.constantFrom('a.1', 'b.1', 'us.7'), fc.integer({ mi
 > as fc.Arbitrary<[StoreId, Sequence]>;
 
 describe('coversSession', () => {
-  it('is true exactly if this replica has merged everything in the token', () => {
-    fc.assert(
+  it('is true exactly if this replica has merged everything in the token', async () => {
+    await fc.assert(
       fc.property(anyVector, anyVector, (claims, token) => {
         expect(coversSession(claimsOf(claims), token, all)).toBe(descends(claims, token));
       }),
@@ -41,8 +41,8 @@ describe('coversSession', () => {
     expect(coversSession(claims, vector({ 'us-1.old': 5 }), all)).toBe(false);
   });
 
-  it('stays true for an earlier token of the same session', () => {
-    fc.assert(
+  it('stays true for an earlier token of the same session', async () => {
+    await fc.assert(
       fc.property(anyVector, anyVector, anyRecord, (claims, token, read) => {
         const longer = tokenAfterRead(token, read);
         if (coversSession(claimsOf(claims), longer, all))
@@ -54,9 +54,9 @@ describe('coversSession', () => {
 });
 
 describe('a session token', () => {
-  it('never loses an entry', () => {
+  it('never loses an entry', async () => {
     const step = fc.oneof(fc.option(anyRecord, { nil: undefined }), anyWrite);
-    fc.assert(
+    await fc.assert(
       fc.property(anyVector, fc.array(step, { maxLength: 8 }), (start, steps) => {
         let token: SessionToken = start;
         for (const each of steps) {
@@ -70,8 +70,8 @@ describe('a session token', () => {
     );
   });
 
-  it('contains, after a read, the values and what their writers had seen, and nothing else', () => {
-    fc.assert(
+  it('contains, after a read, the values and what their writers had seen, and nothing else', async () => {
+    await fc.assert(
       fc.property(anyVector, anyRecord, (token, read) => {
         const after = tokenAfterRead(token, read);
         for (const value of read.siblings) {
@@ -97,8 +97,8 @@ describe('a session token', () => {
     expect(coversSession(claimsOf(vector({ 'eu.1': 9, 'us.1': 3 })), reader, all)).toBe(true);
   });
 
-  it('contains, after a write, that write and what it had before', () => {
-    fc.assert(
+  it('contains, after a write, that write and what it had before', async () => {
+    await fc.assert(
       fc.property(anyVector, anyWrite, (token, [store, sequence]) => {
         const after = withDot(token, { store, sequence });
         expect(sequenceIn(after, store)).toBe(Math.max(sequenceIn(token, store), sequence));

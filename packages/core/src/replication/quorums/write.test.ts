@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreName } from '../../base/ids.ts';
 import { addDurable, addWriteFailure, isWriteDecided, isWriteImpossible, startWrite } from './write.ts';
@@ -36,9 +36,9 @@ describe('a write to several replicas', () => {
     expect(isWriteDecided(addDurable(addWriteFailure(late, eu), ap))).toBe(true);
   });
 
-  it('is decided or impossible, never both, once all have spoken; and agrees with a count of who has it', () => {
+  it('is decided or impossible, never both, once all have spoken; and agrees with a count of who has it', async () => {
     const outcome = fc.record({ store: fc.constantFrom(us, eu, ap, other), isDurable: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(outcome, { maxLength: 12 }), fc.integer({ min: 1, max: 3 }), (outcomes, required) => {
         let write = startWrite([us, eu, ap], { required });
         for (const { store, isDurable } of outcomes)

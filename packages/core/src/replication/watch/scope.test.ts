@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { isInScope, ScopeIndex, type WatchScope } from './scope.ts';
 
@@ -11,8 +11,8 @@ function indexOf(all: readonly WatchScope[]): ScopeIndex<WatchScope> {
   return index;
 }
 
-it('finds the items whose scope has a key, also after some were deleted', () => {
-  fc.assert(
+it('finds the items whose scope has a key, also after some were deleted', async () => {
+  await fc.assert(
     fc.property(scopes, scopes, text, (staying, leaving, key) => {
       const index = indexOf([...staying, ...leaving]);
       for (const scope of leaving) index.delete(scope, scope);
@@ -23,8 +23,8 @@ it('finds the items whose scope has a key, also after some were deleted', () => 
   );
 });
 
-it('covers all its keys with few scopes, which UTF-8 can encode', () => {
-  fc.assert(
+it('covers all its keys with few scopes, which UTF-8 can encode', async () => {
+  await fc.assert(
     fc.property(scopes, fc.integer({ min: 1, max: 4 }), (all, countMax) => {
       const covering = indexOf(all).coveringScopes(countMax);
       expect(covering.length).toBeLessThanOrEqual(countMax);

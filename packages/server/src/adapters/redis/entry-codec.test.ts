@@ -1,5 +1,5 @@
 import { type NamespaceId, recordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { CacheEntry } from '../../ports/cache.ts';
 import { decodeLookup, encodeEntry, encodeLease, HEADER_BYTES } from './entry-codec.ts';
@@ -18,8 +18,8 @@ const entries: fc.Arbitrary<CacheEntry> = fc.record({
 });
 
 describe('entries as bytes', () => {
-  it('are decoded unchanged', () => {
-    fc.assert(
+  it('are decoded unchanged', async () => {
+    await fc.assert(
       fc.property(keys, entries, (key, entry) => {
         const { entry: back } = decodeLookup(key, encodeEntry(STORE, key, entry));
         expect(back && { ...back, record: back.record && Uint8Array.from(back.record) }).toEqual(entry);
@@ -27,8 +27,8 @@ describe('entries as bytes', () => {
     );
   });
 
-  it('are only valid for their own key', () => {
-    fc.assert(
+  it('are only valid for their own key', async () => {
+    await fc.assert(
       fc.property(keys, keys, entries, (key, other, entry) => {
         fc.pre(key !== other);
         expect(decodeLookup(other, encodeEntry(STORE, key, entry))).toEqual({});
@@ -36,8 +36,8 @@ describe('entries as bytes', () => {
     );
   });
 
-  it('are ignored if any bit has changed, or the end is missing', () => {
-    fc.assert(
+  it('are ignored if any bit has changed, or the end is missing', async () => {
+    await fc.assert(
       fc.property(keys, entries, fc.nat(), fc.nat(7), (key, entry, place, bit) => {
         const value = encodeEntry(STORE, key, entry);
         const at = place % value.length;
@@ -57,15 +57,15 @@ describe('entries as bytes', () => {
     expect(encodeLease(7 as Sequence, 'token').slice(0, HEADER_BYTES + 1)).toBe(`L0000000000000007${'0'.repeat(32)}t`);
   });
 
-  it('are ignored if they are cut short or something else, without an error', () => {
-    fc.assert(
+  it('are ignored if they are cut short or something else, without an error', async () => {
+    await fc.assert(
       fc.property(keys, entries, fc.nat(), (key, entry, at) => {
         const whole = encodeEntry(STORE, key, entry);
         const prefix = HEADER_BYTES + 2;
         expect(decodeLookup(key, whole.subarray(0, at % prefix)).entry).toBeUndefined();
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         keys,
         fc.constantFrom('R', 'N', 'L', 'x', ''),

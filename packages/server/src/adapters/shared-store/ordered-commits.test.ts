@@ -1,5 +1,5 @@
 import type { Sequence } from '@meridian/core/base/ids';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StoreCommit } from '../../ports/store.ts';
 import { OrderedCommits } from './ordered-commits.ts';
@@ -66,11 +66,11 @@ describe('ordered commits', () => {
     expect([ends(), commits.hasGap]).toEqual([[9, 6], false]);
   });
 
-  it('delivers each commit once and in order, however they arrive', () => {
-    fc.assert(
+  it('delivers each commit once and in order, however they arrive', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 40 }),
-        fc.infiniteStream(fc.nat()),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
         (lengths, chance) => {
           const ends = lengths.map((_length, at) => lengths.slice(0, at + 1).reduce((sum, one) => sum + one));
           const all = ends.map((end, at) => commit(ends[at - 1] ?? 0, end));

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from './derive-key.ts';
 import { createKeyedSeal } from './keyed-seal.ts';
@@ -10,8 +10,8 @@ const payloads = fc.uint8Array({ maxLength: 200 });
 const purposes = fc.string({ maxLength: 20 });
 
 describe('the seal', () => {
-  it('opens what it sealed', () => {
-    fc.assert(
+  it('opens what it sealed', async () => {
+    await fc.assert(
       fc.property(purposes, payloads, (purpose, payload) => {
         const text = seal.seal(purpose, payload);
         expect(text).toMatch(/^[A-Za-z0-9_-]*$/);
@@ -20,7 +20,7 @@ describe('the seal', () => {
     );
   });
 
-  it('is the hash that its comment describes, for texts of any length and alphabet', () => {
+  it('is the hash that its comment describes, for texts of any length and alphabet', async () => {
     const key = Buffer.from(deriveKey('k', 'seal'));
     const own = createKeyedSeal(key);
     const anyPurpose = fc.oneof(
@@ -28,7 +28,7 @@ describe('the seal', () => {
       fc.string({ unit: 'grapheme', maxLength: 20 }),
       fc.string({ maxLength: 600 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(anyPurpose, fc.uint8Array({ maxLength: 500 }), (purpose, bytes) => {
         const payload = Buffer.from(bytes).toString('base64url');
         const mac = createHash('sha256')
@@ -43,8 +43,8 @@ describe('the seal', () => {
     expect(() => createKeyedSeal(new Uint8Array(16))).toThrow(RangeError);
   });
 
-  it('opens for its own purpose only', () => {
-    fc.assert(
+  it('opens for its own purpose only', async () => {
+    await fc.assert(
       fc.property(purposes, purposes, payloads, (one, other, payload) => {
         fc.pre(one !== other);
         expect(seal.open(other, seal.seal(one, payload))).toBeUndefined();
@@ -87,8 +87,8 @@ describe('the seal', () => {
     }
   });
 
-  it('opens no text that was not sealed', () => {
-    fc.assert(
+  it('opens no text that was not sealed', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string({ maxLength: 300 }), fc.base64String({ maxLength: 300 })), (text) => {
         expect(seal.open('context', text)).toBeUndefined();
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FrameReader } from './frame-reader.ts';
 
@@ -26,8 +26,8 @@ function cut(bytes: Uint8Array, lengths: readonly number[]): Uint8Array[] {
 describe('the frame reader', () => {
   const payloads = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 20 });
 
-  it('finds the same frames however the stream is divided', () => {
-    fc.assert(
+  it('finds the same frames however the stream is divided', async () => {
+    await fc.assert(
       fc.property(
         payloads,
         fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 20 }),
@@ -46,8 +46,8 @@ describe('the frame reader', () => {
     );
   });
 
-  it('returns the length of a frame that is too large as soon as its header has arrived', () => {
-    fc.assert(
+  it('returns the length of a frame that is too large as soon as its header has arrived', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 101, max: 2 ** 32 - 1 }), fc.integer({ min: 1, max: 4 }), (length, step) => {
         const header = Buffer.alloc(4);
         header.writeUInt32BE(length);

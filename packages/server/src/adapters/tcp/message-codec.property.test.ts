@@ -1,6 +1,6 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { type Message, RESPONSE, UNFOLLOW } from '@meridian/core/protocol/messages';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import { FRAME_HEADER_BYTES, packLarge, packSmall, SMALL_BYTES_MAX, unpackMessage } from './message-codec.ts';
@@ -37,8 +37,8 @@ function outcomeOf(bytes: Uint8Array, isOwned: boolean): unknown {
 }
 
 describe('messages as bytes', () => {
-  it('are decoded unchanged, from their own buffer and from the middle of a chunk', () => {
-    fc.assert(
+  it('are decoded unchanged, from their own buffer and from the middle of a chunk', async () => {
+    await fc.assert(
       fc.property(messages, fc.nat({ max: 9 }), (message, before) => {
         const packed = Uint8Array.from(packSmall(message));
         expect(unpackMessage(packed, 0, packed.length, true)).toEqual(message);
@@ -52,8 +52,8 @@ describe('messages as bytes', () => {
     );
   });
 
-  it('take no more bytes than estimated, whichever way they are packed', () => {
-    fc.assert(
+  it('take no more bytes than estimated, whichever way they are packed', async () => {
+    await fc.assert(
       fc.property(messages, (message) => {
         const atMost = messageBytesAtMost(message);
         const small = Uint8Array.from(packSmall(message));
@@ -117,7 +117,7 @@ describe('the scan before the decoder', () => {
     expect(isPlain(many)).toBe(false);
   });
 
-  it('accepts nothing that makes the decoder fail', { tags: 'ci' }, () => {
+  it('accepts nothing that makes the decoder fail', { tags: 'ci' }, async () => {
     const tokens = fc.constantFrom(
       0x91,
       0x92,
@@ -141,7 +141,7 @@ describe('the scan before the decoder', () => {
       .array(fc.oneof(tokens, fc.nat({ max: 255 })), { maxLength: 60 })
       .map((bytes) => Uint8Array.from([0x94, ...bytes]));
     let passed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(noise, fc.boolean(), (bytes, isOwned) => {
         if (isPlain(bytes)) {
           passed++;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import type { Command } from 'commander';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { toStandardForm } from '../../http/request/proxy-safe-form.ts';
 import { runCommand } from '../command-line.testing.ts';
@@ -143,8 +143,8 @@ describe.each(COMMANDS)('meridian $name', ({ name, inputs }) => {
     const plain = await sentFor(name, input.words(PLAIN));
     expect(plain.requests.length > 0 || /\bexpected\b|\bplain\b/.test(plain.err), plain.err).toBe(true);
     const seed = name.length + inputs.indexOf(input);
-    const known = SHARED.test(input.name) ? fc.sample(fc.constantFrom(...ODD), { seed, numRuns: 1 }) : ODD;
-    for (const value of [...known, ...fc.sample(ODD_TEXT, { seed, numRuns: 1 })]) {
+    const known = SHARED.test(input.name) ? await fc.sample(fc.constantFrom(...ODD), { seed, numRuns: 1 }) : ODD;
+    for (const value of [...known, ...(await fc.sample(ODD_TEXT, { seed, numRuns: 1 }))]) {
       const odd = await sentFor(name, input.words(value));
       const wanted: unknown[] = JSON.parse(
         JSON.stringify(plain.requests).replaceAll(PLAIN, () => JSON.stringify(value).slice(1, -1)),

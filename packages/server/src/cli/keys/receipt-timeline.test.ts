@@ -1,6 +1,6 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
 import type { Hop, Receipt } from '@meridian/client/api/types';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { widthOf } from '../output/table.ts';
 import { timelineLines } from './receipt-timeline.ts';
@@ -60,11 +60,11 @@ describe('the timeline of a receipt', () => {
     ]);
   });
 
-  it('fits into any width from 44 columns on, for any names and times', () => {
+  it('fits into any width from 44 columns on, for any names and times', async () => {
     const region = fc.constantFrom('us-east', 'x', 'a-region-with-quite-a-name-of-sixty-three-characters-all-in-all');
     const ms = fc.double({ min: 0, max: 30_000, noNaN: true });
     const anyHop = fc.tuple(region, fc.integer({ min: 1, max: 9 }), ms, ms).map((of) => hop(...of));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(anyHop, { minLength: 1, maxLength: 9 }),
         fc.integer({ min: 44, max: 200 }),

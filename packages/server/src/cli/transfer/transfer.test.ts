@@ -21,7 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import type { ListPage } from '@meridian/client/api/types';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
@@ -384,12 +384,12 @@ async function gather<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
 }
 
 describe('rows', () => {
-  it('are read from a page with the exact text of their values', () => {
+  it('are read from a page with the exact text of their values', async () => {
     const text = fc
       .tuple(fc.json(), fc.constantFrom('', ' ', ' \t'), fc.nat(3))
       .map(([json, blank, space]) => `${blank}${JSON.stringify(JSON.parse(json), null, space)}${blank}`);
     const item = fc.record({ key: fc.json(), value: text, before: fc.json(), after: fc.json() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(item, { maxLength: 5 }), fc.json(), (items, cursor) => {
         const page = items.map(
           ({ key, value, before, after }) =>
@@ -405,7 +405,7 @@ describe('rows', () => {
 
   it('are split at line ends, wherever the stream is split', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.string({ unit: 'binary' }).map((text) => text.replaceAll(/[\r\n]/g, ''))),
         fc.integer({ min: 1, max: 7 }),
         fc.constantFrom('\n', '\r\n', '\r'),
@@ -424,8 +424,8 @@ describe('rows', () => {
     expect(found.map(({ text }) => text)).toEqual(['\ufffd', `a${INVALID_BYTE_MARKER}`, 'b']);
   });
 
-  it('become operations with the same value, and the key with its prefix', () => {
-    fc.assert(
+  it('become operations with the same value, and the key with its prefix', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.json(), fc.string(), fc.boolean(), (key, value, prefix, isKeyFirst) => {
         const fields = [`"key": ${JSON.stringify(key)}`, `"value":${value}`];
         const row = parseRow(` {${(isKeyFirst ? fields : fields.toReversed()).join(', ')} }`, prefix);

@@ -1,5 +1,5 @@
 import { JsonError } from '@meridian/core/base/json/scanner';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
 import {
@@ -59,8 +59,8 @@ const nearJson = fc
 const hasDoubledName = (error: unknown) => error instanceof JsonError && error.message.includes('twice');
 
 describe('the JSON scanner and reader', () => {
-  it('accept the same texts as JSON.parse, with the same result', () => {
-    fc.assert(
+  it('accept the same texts as JSON.parse, with the same result', async () => {
+    await fc.assert(
       fc.property(fc.oneof(jsonText, nearJson), (text) => {
         const bytes = Buffer.from(text.toWellFormed(), 'utf8');
         const expected = oracle(text.toWellFormed());
@@ -76,8 +76,8 @@ describe('the JSON scanner and reader', () => {
     );
   });
 
-  it('finish for any bytes', () => {
-    fc.assert(
+  it('finish for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         const isText = outcome(() => checkJson(bytes)) !== undefined;
         expect(isText).toBe(
@@ -89,8 +89,8 @@ describe('the JSON scanner and reader', () => {
     );
   });
 
-  it('return a member of the shape `sent` as the bytes that were sent', () => {
-    fc.assert(
+  it('return a member of the shape `sent` as the bytes that were sent', async () => {
+    await fc.assert(
       fc.property(jsonText, fc.constantFrom('', ' ', '\n\t '), (text, space) => {
         const body = `{"ttl":5,${space}"value"${space}:${space}${text.toWellFormed()}${space}}`;
         const envelope = readEnvelope(Buffer.from(body)) as { ttl: number; value: Buffer };
@@ -101,12 +101,14 @@ describe('the JSON scanner and reader', () => {
     );
   });
 
-  it('read an envelope with only a value, or a value and a TTL, in the same way as others', { tags: 'ci' }, () => {
+  it('read an envelope with only a value, or a value and a TTL, in the same way as others', {
+    tags: 'ci',
+  }, async () => {
     const ttls = [',"ttl":1}', ', "ttl": 3600}', ' ,"ttl":1}', ',"ttl":01}', ',"ttl":-1}', ',"ttl":1.5}', ',"ttl":1}}'];
     const ends = fc.constantFrom('}', ' } ', '', '}}', ...ttls, ',"value":1}', ',}');
     let alone = 0;
     let withTtl = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(jsonText, nearJson), ends, (text, end) => {
         const body = Buffer.from(`{"value":${text.toWellFormed()}${end}`);
         const lone = told(() => tryReadSimpleEnvelope(body));

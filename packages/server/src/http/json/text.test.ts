@@ -1,5 +1,5 @@
 import { PAUSE_BYTES } from '@meridian/core/base/json/scanner';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { finish } from './finish.testing.ts';
 import { escapeText, jsonStringLength, unescapeText } from './text.ts';
@@ -10,8 +10,8 @@ const unescaped = (json: string) => finish(unescapeText(Buffer.from(json))).resu
 const anyText = fc.string({ unit: 'binary' });
 
 describe('text in JSON', () => {
-  it('is escaped as JSON.stringify does it, to a length that is known in advance', () => {
-    fc.assert(
+  it('is escaped as JSON.stringify does it, to a length that is known in advance', async () => {
+    await fc.assert(
       fc.property(anyText, (binary) => {
         const text = binary.toWellFormed();
         expect(`"${escaped(text)}"`).toBe(JSON.stringify(text));
@@ -20,13 +20,13 @@ describe('text in JSON', () => {
     );
   });
 
-  it('is read as JSON.parse does it, unless UTF-8 cannot encode it', () => {
+  it('is read as JSON.parse does it, unless UTF-8 cannot encode it', async () => {
     const unit = fc.integer({ min: 0, max: 0xffff }).map((code) => `\\u${code.toString(16).padStart(4, '0')}`);
     const pair = fc.string({ unit: 'grapheme', minLength: 1 }).map((text) => JSON.stringify(text).slice(1, -1));
     const json = fc
       .array(fc.oneof(unit, pair, fc.constantFrom('\\/', '\\b', '\\uD83D\\uDE00', '\\uD83D')))
       .map((parts) => `"${parts.join('')}"`);
-    fc.assert(
+    await fc.assert(
       fc.property(json, (sent) => {
         const text = JSON.parse(sent) as string;
         expect(unescaped(sent)).toBe(text.isWellFormed() ? text : undefined);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileValidator, parseQuery, UNDECODABLE_QUERY_MARKER } from './validators.ts';
 
 describe('parseQuery', () => {
-  it('reads queries written by URLSearchParams', { tags: 'ci' }, () => {
-    fc.assert(
+  it('reads queries written by URLSearchParams', { tags: 'ci' }, async () => {
+    await fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' })), (sent) => {
         const fields = Object.entries(sent).map(([name, value]) => [name.toWellFormed(), value.toWellFormed()]);
         const expected = new Map(fields.map(([name, value]) => [name, value]));
@@ -22,8 +22,8 @@ describe('parseQuery', () => {
     expect(parseQuery('raw&b=&&c=1=2')).toEqual({ raw: '', b: '', c: '1=2' });
   });
 
-  it('finishes for any text', () => {
-    fc.assert(
+  it('finishes for any text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(parseQuery(text)).toBeTypeOf('object');
       }),

@@ -1,12 +1,12 @@
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import { formatIsoTime, keyHeaders } from './envelope.ts';
 
 describe('formatIsoTime', () => {
-  it('is what Date would write, for any time a record can have', () => {
-    fc.assert(
+  it('is what Date would write, for any time a record can have', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: TIME_MS_MAX }), (timeMs) => {
         expect(formatIsoTime(timeMs)).toBe(new Date(timeMs).toISOString());
       }),

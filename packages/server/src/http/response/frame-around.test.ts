@@ -1,5 +1,5 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { wrapZstdFrame } from './frame-around.ts';
 
@@ -9,9 +9,9 @@ const anyContent = fc
   .map((pieces) => Buffer.concat(pieces.map(([piece, times]) => Buffer.alloc(piece.length * times, piece))));
 const anyText = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
 
-it('puts texts around the content of any frame', () => {
+it('puts texts around the content of any frame', async () => {
   const settings = fc.tuple(fc.constantFrom(1, 3, 7), fc.boolean(), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(anyText, anyContent, anyText, settings, (before, content, after, [level, hasSize, isChecked]) => {
       const params = {
         [constants.ZSTD_c_compressionLevel]: level,

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import fastify from 'fastify';
 import { expect, it } from 'vitest';
 import { parseQuery } from '../request/validators.ts';
@@ -17,13 +17,13 @@ it.each([
   ['/admin/transaction', undefined],
 ])('the inner requests of %s go to %s', (url, basePath) => expect(basePathOf(url)).toBe(basePath));
 
-it('accepts only a bounded list of requests', () => {
+it('accepts only a bounded list of requests', async () => {
   const request = ['GET', 'a', {}];
   expect(parse(Array(64).fill(request))).toHaveLength(64);
   for (const list of [[], Array(65).fill(request), {}, [['GET', 'a']], [['GET', 'a', null]], [['PUT', 'a', {}, 1]]])
     expect(parse(list)).toBeUndefined();
   expect(parseInnerRequests(Buffer.from('[["GET","\xff",{}]]', 'latin1'))).toBeUndefined();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => void parse(value)?.map((one) => toPlainRequest(OUTER, '/kv/', one, true))),
   );
 });
@@ -78,7 +78,7 @@ it('lets no target reach a listing, a prefix deletion, a batch or a long poll, a
   ];
   const target = fc.array(fc.constantFrom(...PARTS), { maxLength: 5 }).map((parts) => parts.join(''));
   let allowed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('GET', 'POST', 'DELETE'), target, fc.boolean(), (sent, text, allowsOverrides) => {
       const request = toPlainRequest(OUTER, '/kv/', [sent, text, {}], allowsOverrides);
       if (!request) return;

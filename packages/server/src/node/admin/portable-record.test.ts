@@ -1,7 +1,7 @@
 import { decodeRecord, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { encodeCompressedValue } from '@meridian/core/record/values/compressed-value';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import type { PortableRecord } from '../service/replication.ts';
@@ -31,8 +31,8 @@ const portable = fc
   );
 
 describe('a portable record', () => {
-  it('converts back to the same record, whatever the order of its values', () => {
-    fc.assert(
+  it('converts back to the same record, whatever the order of its values', async () => {
+    await fc.assert(
       fc.property(portable, (given) => {
         const record = parsePortableRecord(given);
         const again = parsePortableRecord(

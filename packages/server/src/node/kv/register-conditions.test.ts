@@ -4,7 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH } from '@meridian/core/consensus/paxos/applied-requests';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import type { Edit } from '@meridian/core/record/edits/edit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
 import { codeOf } from '../cluster.testing.ts';
@@ -101,8 +101,8 @@ describe('the condition of a change', () => {
     expect(await codeOfCondition(tags(65))).toBe('INVALID_PARAMETER');
   });
 
-  it('is made of whatever a client sends, or rejected', () => {
-    fc.assert(
+  it('is made of whatever a client sends, or rejected', async () => {
+    await fc.assert(
       fc.property(fc.string(), (header) => {
         const made = condition(header);
         expect(['versions', 'present']).toContain(made.kind);

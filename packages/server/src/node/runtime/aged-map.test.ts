@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AgedMap } from './aged-map.ts';
 
@@ -31,9 +31,9 @@ class Listed {
 }
 
 describe('a map that knows the age of its entries', () => {
-  it('behaves like a simple list', () => {
+  it('behaves like a simple list', async () => {
     const step = fc.tuple(fc.constantFrom('put', 'put', 'replace', 'take', 'clear'), fc.nat({ max: 9 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const map = new AgedMap<string, Numbered>();
         const listed = new Listed();

@@ -1,6 +1,6 @@
 import { runToCompletion, STEP_LENGTH } from '@meridian/core/base/coroutine';
 import { pausesOf } from '@meridian/core/base/coroutine.testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compileGlob } from './glob.ts';
 
@@ -8,12 +8,12 @@ import { compileGlob } from './glob.ts';
 const PARTS = { a: 'a', b: 'b', '*': '.*', '?': '.', '[ab]': '[ab]', '[^a]': '[^a]', '[c-b]': '[bc]', '\\*': '\\*' };
 
 describe('a pattern', () => {
-  it('matches what its regular expression does, also beyond 32 characters', () => {
+  it('matches what its regular expression does, also beyond 32 characters', async () => {
     const parts = fc.array(fc.constantFrom(...Object.entries(PARTS)), { maxLength: 6 });
     const names = fc.array(fc.string({ unit: fc.constantFrom(...'abc*\xff'.split('')), maxLength: 6 }), {
       minLength: 30,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, names, fc.constantFrom(0, 29, 62), (chosen, ends, length) => {
         const start = 'x'.repeat(length);
         const glob = compileGlob(start + chosen.map(([part]) => part).join(''));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../../../../test/support/redis/resp-client.ts';
 import { CommandParser, ProtocolError } from './parser.ts';
@@ -37,8 +37,8 @@ const commands = fc.array(fc.array(bytes, { minLength: 1, maxLength: 6 }), { max
 const lengths = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
 
 describe('the parser of commands', () => {
-  it('reads any bytes, wherever the input is cut', () => {
-    fc.assert(
+  it('reads any bytes, wherever the input is cut', async () => {
+    await fc.assert(
       fc.property(commands, lengths, (sent, cuts) => {
         expect(parsed(sent.map(encodeCommand).join(''), cuts).found).toEqual(sent);
       }),
@@ -47,7 +47,7 @@ describe('the parser of commands', () => {
 
   it('reads corrupt input in the same way wherever it is cut, and fails only with an error for the client', {
     tags: 'ci',
-  }, () => {
+  }, async () => {
     const piece = fc.oneof(
       fc.constantFrom(
         '*',
@@ -69,7 +69,7 @@ describe('the parser of commands', () => {
       fc.array(bytes, { maxLength: 3 }).map(encodeCommand),
     );
     const input = fc.array(piece, { maxLength: 30, size: 'max' }).map((pieces) => pieces.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(input, lengths, (text, cuts) => {
         expect(parsed(text, cuts).found).toEqual(parsed(text).found);
       }),

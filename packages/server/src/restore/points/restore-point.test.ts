@@ -1,6 +1,6 @@
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { obsoleteSegments } from '@meridian/core/protocol/backup-names';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Segment } from '../../node/backup/listing.ts';
 import { findRestorePointAt, hasAllSegments, restorePointRange } from './restore-point.ts';
@@ -97,8 +97,8 @@ const backups = fc
   });
 
 describe('what is pruned', () => {
-  it('is needed by no moment that is kept', () => {
-    fc.assert(
+  it('is needed by no moment that is kept', async () => {
+    await fc.assert(
       fc.property(backups, fc.nat(50), (segments, fromMs) => {
         const needless = obsoleteSegments(segments, fromMs);
         const left = segments.filter((one) => !needless.includes(one));
@@ -113,8 +113,8 @@ describe('what is pruned', () => {
     );
   });
 
-  it('leaves whole copies if it is cut off', () => {
-    fc.assert(
+  it('leaves whole copies if it is cut off', async () => {
+    await fc.assert(
       fc.property(backups, fc.nat(50), fc.nat(8), (segments, fromMs, count) => {
         const removed = obsoleteSegments(segments, fromMs).slice(0, count);
         const left = segments.filter((one) => !removed.includes(one));

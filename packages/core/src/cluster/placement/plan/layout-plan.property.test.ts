@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../../../test/support/runs.ts';
 import { runToCompletion } from '../../../base/coroutine.ts';
@@ -20,8 +20,8 @@ const change = fc.record({
 });
 
 describe('the plan of any layout', () => {
-  it('moves to each store exactly the partitions that it must get, from stores that have them', () => {
-    fc.assert(
+  it('moves to each store exactly the partitions that it must get, from stores that have them', async () => {
+    await fc.assert(
       fc.property(change, ({ placement, ...regions }) => {
         const all = Object.entries(regions);
         const before = tableOf(...all.map(([name, { stay, leave }]) => regionOf(name, names(name, stay + leave))));

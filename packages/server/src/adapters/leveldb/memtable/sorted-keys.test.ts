@@ -1,5 +1,5 @@
 import { compareKeys, type RecordKey } from '@meridian/core/base/ids';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SortedKeys } from './sorted-keys.ts';
 
@@ -26,16 +26,16 @@ const FIRST = '' as RecordKey;
 const LAST = '\u{10ffff}' as RecordKey;
 
 describe('keys that come in any order', () => {
-  it('are walked in the order of their bytes, each once', () => {
-    fc.assert(
+  it('are walked in the order of their bytes, each once', async () => {
+    await fc.assert(
       fc.property(keys, (added) => {
         expect([...sortedKeys(added).between(FIRST, LAST)]).toEqual(added.toSorted(compareKeys));
       }),
     );
   });
 
-  it('are walked from one key to another, the first with it and the second without', () => {
-    fc.assert(
+  it('are walked from one key to another, the first with it and the second without', async () => {
+    await fc.assert(
       fc.property(keys, bound, bound, (added, fromOf, toOf) => {
         const [from, to] = [fromOf(added), toOf(added)];
         const expected = added.filter((one) => compareKeys(from, one) <= 0 && compareKeys(one, to) < 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KeySearch } from './key-search.ts';
 
@@ -13,14 +13,14 @@ function searchIn(keys: readonly Buffer[], onCompare = () => {}): KeySearch {
 
 const ascending = (keys: readonly Buffer[]) => keys.toSorted((one, other) => one.compare(other));
 
-it('finds the same place as a comparison with each key', () => {
+it('finds the same place as a comparison with each key', async () => {
   const anyKey = fc
     .tuple(
       fc.constantFrom('', 'p', 'pre', 'prefix', 'prefix', 'prefix', 'prefix', 'q'),
       fc.array(fc.constantFrom(0, 1, 4, 0x7f, 0x80, 0xff), { maxLength: 6 }),
     )
     .map(([start, rest]) => Buffer.concat([Buffer.from(start), Buffer.from(rest)]));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyKey, { minLength: 1 }), fc.array(anyKey), (some, others) => {
       const keys = ascending(some);
       const search = searchIn(keys);

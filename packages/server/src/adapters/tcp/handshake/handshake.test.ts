@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from '../../system/derive-key.ts';
 import { systemRandom } from '../../system/system-random.ts';
@@ -206,9 +206,9 @@ describe('the handshake', () => {
     expect(told(victim.handleFrame(proof))).toMatch(/^secret: /);
   });
 
-  it('succeeds only if no frame was changed on the way', () => {
+  it('succeeds only if no frame was changed on the way', async () => {
     const flips = fc.record({ frame: fc.nat({ max: 3 }), at: fc.nat(), bit: fc.nat({ max: 7 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(flips, ({ frame, at, bit }) => {
         let count = 0;
         const through = (bytes: Uint8Array): Uint8Array => {
@@ -229,7 +229,7 @@ describe('the handshake', () => {
     );
   });
 
-  it('fails for frames in the wrong order, and for other bytes', () => {
+  it('fails for frames in the wrong order, and for other bytes', async () => {
     const proof = encodeProof(new Uint8Array(32));
     expect(told(listenerHandshake(self('b')).handleFrame(proof))).toMatch(/^garbage: /);
     const greeted = listenerHandshake(self('b'));
@@ -240,7 +240,7 @@ describe('the handshake', () => {
     expect(
       told(dialerHandshake(self('a'), B, firstConnection()).handleFrame(encodeRejection(10, 'unknown-node'))),
     ).toMatch(/^unknown-node: the peer refused/);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         for (const shake of [
           listenerHandshake(self('b')),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import iconv from 'iconv-lite';
 import { describe, expect, it } from 'vitest';
 import { parseCsvRecords } from './csv-records.ts';
@@ -26,7 +26,7 @@ describe('for any content, split into pieces at any place,', () => {
   it('a JSON array is split into the texts of its elements', async () => {
     const space = fc.constantFrom('', ' ', '\n  ', '\r\n\t');
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.json()), space, sizes, async (elements, blank, size) => {
+      fc.property(fc.array(fc.json()), space, sizes, async (elements, blank, size) => {
         const text = `[${elements.map((element) => blank + element + blank).join(',')}]${blank}`;
         const found = await gather(splitJsonValues(streamed(cut(text, size))));
         expect(found.map((one) => one.text?.trim())).toEqual(elements.map((element) => element.trim()));
@@ -37,7 +37,7 @@ describe('for any content, split into pieces at any place,', () => {
 
   it('an incomplete JSON array is reported', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.json(), { minLength: 1 }), fc.nat(), async (elements, at) => {
+      fc.property(fc.array(fc.json(), { minLength: 1 }), fc.nat(), async (elements, at) => {
         const text = `[${elements.join(',')}]`;
         const found = await gather(splitJsonValues(streamed([text.slice(0, 1 + (at % (text.length - 1)))])));
         expect(found.map(({ isCutOff }) => isCutOff)).toEqual([...found.slice(1).map(() => false), true]);
@@ -50,7 +50,7 @@ describe('for any content, split into pieces at any place,', () => {
     const rows = fc.array(fc.array(cell, { minLength: 2, maxLength: 4 }), { minLength: 1 });
     const separators = fc.constantFrom(',', ';', '\t', '|');
     await fc.assert(
-      fc.asyncProperty(rows, separators, lineEnds, sizes, async (cells, separator, end, size) => {
+      fc.property(rows, separators, lineEnds, sizes, async (cells, separator, end, size) => {
         const text = cells.map((row) => row.map(quoted).join(separator) + end).join('');
         const found = await gather(parseCsvRecords(cut(text, size), { separator, isPadded: false }));
         expect(found.map((record) => record.cells)).toEqual(cells);
@@ -63,7 +63,7 @@ describe('for any content, split into pieces at any place,', () => {
   it('text in any encoding is decoded correctly', async () => {
     const encodings = ['utf-8', 'utf-16le', 'utf-16be', 'utf-32le', 'windows-1252', 'cp850', 'macintosh', 'shift_jis'];
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...encodings), sizes, async (encoding, size) => {
+      fc.property(fc.constantFrom(...encodings), sizes, async (encoding, size) => {
         const text = `key,value\r\n${encoding === 'shift_jis' ? '東京,ソ表' : 'Zoë,£äß'}`;
         const bytes = iconv.encode(text, encoding, { addBOM: /^utf/.test(encoding) });
         const pieces = await gather(decodeTextStream(cut(bytes, size), detectEncoding(bytes, encoding)));

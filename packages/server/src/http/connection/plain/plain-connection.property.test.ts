@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, it } from 'vitest';
 import { pause } from '../turns.testing.ts';
 import { type AnyResponse, type Result, type Started, startPlainFirst } from './plain-first-server.testing.ts';
@@ -41,7 +41,7 @@ it('responds to each request once and in order, however its bytes are split', as
     else respond();
   });
   await fc.assert(
-    fc.asyncProperty(requests, fc.array(fc.nat(400), { maxLength: 4 }), async (made, cuts) => {
+    fc.property(requests, fc.array(fc.nat(400), { maxLength: 4 }), async (made, cuts) => {
       const sent = made.map((make, at) => make(`/${at}`)).join('');
       const expected = made.map((make, at) => {
         const text = make(`/${at}`);

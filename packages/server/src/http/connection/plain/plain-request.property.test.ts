@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect, Socket } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { PlainRequest, PlainRequestParser } from './plain-request.ts';
 
@@ -95,7 +95,7 @@ const request = fc
 it('Node reads every plain request in the same way', async () => {
   let plainOnes = 0;
   await fc.assert(
-    fc.asyncProperty(request, async (sent) => {
+    fc.property(request, async (sent) => {
       const ours = plain(sent);
       if (!ours) return;
       plainOnes++;

@@ -5,7 +5,7 @@ import { MERGE, READ, SCAN } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import type { KeyRange } from '../../service/key-values.ts';
@@ -65,7 +65,7 @@ describe('a listing', () => {
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       const expected = new Map<string, string>();
       await fc.assert(
-        fc.asyncProperty(writes, fc.array(range, { minLength: 1, maxLength: 4 }), async (script, ranges) => {
+        fc.property(writes, fc.array(range, { minLength: 1, maxLength: 4 }), async (script, ranges) => {
           for (const [at, [written, kind]] of script.entries()) {
             if (kind === 'put') {
               await cluster.put('us-1', written, `${at}`);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
 import type { KeyRange } from '../../service/key-values.ts';
@@ -54,7 +54,7 @@ describe('a listing in reverse', () => {
         await cluster.node('us-1').service.namespaces.put('random', { mode }, optionsOf({ timeoutMs: 5_000 }));
         let most = 0;
         await fc.assert(
-          fc.asyncProperty(
+          fc.property(
             fc.array(step, { minLength: 5, maxLength: 30 }),
             fc.array(range, { minLength: 1, maxLength: 3 }),
             async (steps, ranges) => {

@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../ports/clock.ts';
 import type { MayLeaveOut, ScanLimits, Store } from '../../../ports/store.ts';
@@ -40,7 +40,7 @@ describe('the rows of a range without deleted ones', () => {
   it('are found page by page, each once, whoever leaves out the others', async () => {
     const flags = fc.array(fc.oneof({ weight: 4, arbitrary: fc.constant(false) }, fc.boolean()), { maxLength: 60 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         flags,
         fc.boolean(),
         fc.boolean(),

@@ -10,7 +10,7 @@ import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { proposalAsRecord, type RegisterState, type RegisterValue } from '@meridian/core/consensus/paxos/register';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import { layoutOf } from '../../cluster.testing.ts';
@@ -134,11 +134,11 @@ describe('the catalog', () => {
     }
   });
 
-  it('says that a store holds a key exactly if the store is among its replicas', () => {
+  it('says that a store holds a key exactly if the store is among its replicas', async () => {
     const { catalog, learn } = newCatalog();
     learn('both', { placement: { us: 2 } });
     learn('one', { placement: { us: 1, eu: 0 } });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom('default', 'both', 'one'), fc.string(), (name, plain) => {
         const key = recordKey(namespaceIdFor(name, 1), plain);
         const stores = catalog.replicas(key).map(({ store }) => store as string);

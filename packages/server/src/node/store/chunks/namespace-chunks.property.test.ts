@@ -4,7 +4,7 @@ import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import { PeerDigests } from '@meridian/core/replication/digests/peer-digests';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { Store } from '../../../ports/store.ts';
@@ -83,7 +83,7 @@ describe('the chunks of a namespace', () => {
         const { keys } = chunks.list;
         expect(keys).toBe((await alone.store.metrics()).records);
       });
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80 }), play), { numRuns: 300 });
+    await fc.assert(fc.property(fc.array(step, { maxLength: 80 }), play), { numRuns: 300 });
   });
 
   it('are the same whether commits adjust them or they are scanned anew', async () => {
@@ -116,7 +116,7 @@ describe('the chunks of a namespace', () => {
         }
         expect(chunks.list.keys).toBe((await upToDate(chunks)).reduce((sum, { keys }) => sum + keys, 0));
       });
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 80, size: 'max' }), play), { numRuns: 100 });
+    await fc.assert(fc.property(fc.array(step, { maxLength: 80, size: 'max' }), play), { numRuns: 100 });
     expect(adjusted).toBeGreaterThan(200);
   });
 });

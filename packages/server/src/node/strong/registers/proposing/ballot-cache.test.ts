@@ -2,7 +2,7 @@ import type { RecordKey, StoreId } from '@meridian/core/base/ids';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { BallotCacheEntry } from '@meridian/core/consensus/paxos/cache-entry';
 import type { AppliedRequest, Proposal, RegisterValue } from '@meridian/core/consensus/paxos/register';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { writtenValue } from '../registers.testing.ts';
 import { BallotCache } from './ballot-cache.ts';
@@ -82,10 +82,10 @@ describe('the ballot cache', () => {
     expect(cache.take(keyOf(2))).toBeDefined();
   });
 
-  it('drops the same entries as a simple list would', () => {
+  it('drops the same entries as a simple list would', async () => {
     const large = entryOf(1, 7 * MIB);
     const steps = fc.array(fc.tuple(fc.boolean(), fc.nat({ max: 7 })), { minLength: 20, maxLength: 60, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (drawn) => {
         const cache = new BallotCache();
         let used: number[] = [];
