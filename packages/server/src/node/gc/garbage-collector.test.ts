@@ -62,6 +62,17 @@ describe('deleted and expired records', () => {
       expect(cluster.node('ap-1').metrics().removal).toMatchObject({ removed: 701, waitingKeys: 0, waitingFor: [] });
     }));
 
+  it('are removed again if a bootstrap copies them back from a replica that still has them', () =>
+    onCluster({ us: 1 }, async (cluster) => {
+      for (const key of keys) await putShortLived(cluster, key, 30);
+      const [key, bytes] = [...cluster.disk('us-1').durableRows()].find(([name]) => name.endsWith('key-9'))!;
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster, ['us-1'])).toEqual([[]]);
+      await putRow(cluster.member('us-1').process!.store, key, bytes);
+      await cluster.time.sleep(MINUTE_MS);
+      expect(held(cluster, ['us-1'])).toEqual([[]]);
+    }));
+
   it('can be written again, while some replicas still have them, although a clock was an hour fast', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('last', { conflict: 'lww' }, optionsOf());

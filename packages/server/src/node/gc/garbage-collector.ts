@@ -234,9 +234,12 @@ export class GarbageCollector {
       const { waiting, mayBeDue: needsRescan } = await this.#removePage(rows, atMs, pass);
       pass.waiting.addCounts(waiting);
       if (page.next === undefined) break;
-      if (needsRescan) skippedPages.add({ after: position, next: page.next, rows: waiting, needsRescan });
+      // A range whose rows were just removed is not skipped, because a bootstrap may copy them back.
+      const hasRemoved = pass.usefulRows > usefulBefore;
+      if (needsRescan && !hasRemoved)
+        skippedPages.add({ after: position, next: page.next, rows: waiting, needsRescan });
       position = page.next;
-      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && pass.usefulRows > usefulBefore;
+      const isBehind = clock.monotonicMs() - pass.startedAtMs > BEHIND_MS && hasRemoved;
       const { min, max } = ROWS_WHEN_BEHIND;
       rowsMax = isBehind ? Math.min(Math.max(min, 2 * (store.sequence - sequenceBefore)), max) : PAGE.rowsMax;
       if (isBehind) continue;
