@@ -2,7 +2,6 @@
 # and one Redis. Host names are the service names there, and secrets are where Compose mounts them.
 cluster: compose
 secretFile: /run/secrets/cluster
-emptyNodesWait: true
 regions:
   - name: us-east
     latitude: 38.9

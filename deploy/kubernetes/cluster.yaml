@@ -1,7 +1,6 @@
 # Three regions in one Kubernetes cluster. The hosts are the DNS names of the pods.
 cluster: kubernetes
 secretFile: /run/secrets/cluster/secret
-emptyNodesWait: true
 regions:
   - name: us-east
     latitude: 38.9

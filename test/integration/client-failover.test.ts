@@ -22,7 +22,7 @@ beforeAll(async () => {
   await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
   endpoints = [
     await proxyTo(cluster.url('us-1'), ({ method }) => method !== 'GET'),
-    await proxyTo(cluster.url('eu-1'), ({ url }) => url === '/health/ready'),
+    await proxyTo(cluster.url('eu-1'), ({ url }) => url === '/health/ready?data=false'),
   ];
 });
 afterAll(async () => {

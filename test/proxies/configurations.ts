@@ -123,7 +123,7 @@ export const TCP_BALANCER: Configuration = {
   text: ({ front, nodes }) => `listen meridian
     mode tcp
     bind ${front}
-    option httpchk GET /health/ready
+    option httpchk GET /health/ready?data=false
     option redispatch 1
     default-server check inter 1s fall 2 rise 1
     ${nodes.map((node, at) => `server node-${at} ${node}`).join('\n')}\n`,

@@ -182,7 +182,7 @@ export class ClusterClient {
   async isReady(timeoutMs: number): Promise<boolean> {
     const response = this.#requests.connection.send({
       method: 'GET',
-      path: path`/health/ready`,
+      path: path`/health/ready?data=false`,
       timeoutMs: validateArgument('timeoutMs', timeoutMs, optional(LIMIT)),
     });
     return response.then(
@@ -391,7 +391,7 @@ export class ClusterClient {
   }
 
   /**
-   * Lets the first node of a new or renamed cluster serve requests before it has contacted a peer. Use a
+   * Lets the first node of a new cluster serve requests before it has contacted a peer. Use a
    * client with only that node's endpoint.
    */
   async startAlone(): Promise<Api.LoneStart> {

@@ -138,12 +138,13 @@ export function oldClusterKeepsItsDefault(): Promise<void> {
   );
 }
 
-/** With one store in each region, both definitions place keys alike. So the first node need not wait for the others. */
+/** With one store in each region, both definitions place keys alike. So a node that starts alone need not wait for the others. */
 export function firstNodeOfThreeRegionsTakesWrites(): Promise<void> {
   const play = async (cluster: TestCluster): Promise<void> => {
     const nodes = cluster.simulated.members.map(({ name }) => name);
     for (const node of nodes) cluster.wipe(node);
     await cluster.start('us-1');
+    await cluster.node('us-1').service.layout.startAlone(optionsOf());
     for (const key of KEYS) await cluster.put('us-1', key, key);
     for (const node of nodes.slice(1)) await cluster.start(node);
     await cluster.settle();
@@ -165,6 +166,7 @@ export function newDiskOfShrunkClusterLosesNoWrite(): Promise<void> {
     isolate(cluster, 'us-1');
     await cluster.start('us-1');
     await cluster.settle();
+    await cluster.node('us-1').service.layout.startAlone(optionsOf());
     deepStrictEqual(await codeOf(cluster.put('us-1', 'key', 'key')), 'QUORUM_UNAVAILABLE');
     cluster.heal();
     await cluster.put('us-1', 'key', 'key', { timeoutMs: 10_000 });
@@ -182,6 +184,7 @@ export function firstWriteOnNewDiskWaitsForPeers(): Promise<void> {
     cluster.wipe('us-1');
     cluster.simulated.layout = layoutOf(THREE_REGIONS);
     await cluster.start('us-1');
+    await cluster.node('us-1').service.layout.startAlone(optionsOf());
     await cluster.put('us-1', 'key', 'key', { timeoutMs: 5_000 });
     await cluster.settle();
     await ensureKeys(cluster, 'eu-1', ['key']);

@@ -10,10 +10,6 @@ import {
 } from '../../../packages/server/src/node/cluster.testing.ts';
 import { ensureRejects, healthOf, onBothEngines, restartOn, stopAll, withData } from './mistakes.testing.ts';
 
-function guarded({ simulated }: TestCluster): void {
-  simulated.emptyNodesWaitFromMs = 0;
-}
-
 async function startEmptyAndCutOff(cluster: TestCluster): Promise<void> {
   for (const { name, region } of cluster.simulated.members)
     if (region === 'eu') for (const other of ['us-1', 'ap-1']) cluster.split(name, other);
@@ -43,7 +39,7 @@ export function emptyNodeWaitsForItsCluster(): Promise<void> {
     await cluster.settle();
     await ensureRejects(cluster, 'eu-1', 'empty-alone');
     cluster.heal();
-  }, guarded);
+  });
 }
 
 export function onePeerWithDataIsEnough(): Promise<void> {
@@ -54,7 +50,7 @@ export function onePeerWithDataIsEnough(): Promise<void> {
     deepStrictEqual(await cluster.get('eu-1', 'kept'), ['real']);
     cluster.heal();
   };
-  return withData({ ...THREE_REGIONS, sa: 1, af: 1 }, play, guarded);
+  return withData({ ...THREE_REGIONS, sa: 1, af: 1 }, play);
 }
 
 export async function majorityOrOnlyStoreFoundsCluster(): Promise<void> {
@@ -66,22 +62,8 @@ export async function majorityOrOnlyStoreFoundsCluster(): Promise<void> {
       await cluster.settle();
       equal(await codeOf(cluster.put('us-1', 'first', 'value')), 'no error');
     };
-    await onCluster(regions, play, guarded);
+    await onCluster(regions, play);
   }
-}
-
-export function guardBeginsAtItsTime(): Promise<void> {
-  return withData(THREE_REGIONS, async (cluster) => {
-    cluster.simulated.emptyNodesWaitFromMs = cluster.node('us-1').clusterClock.wallMs() + 1_000;
-    await startEmptyAndCutOff(cluster);
-    await cluster.put('eu-1', 'early', 'value');
-    await restart(cluster);
-    await cluster.settle();
-    deepStrictEqual(await cluster.get('eu-1', 'early'), ['value']);
-    await startEmptyAndCutOff(cluster);
-    await ensureRejects(cluster, 'eu-1', 'empty-alone');
-    cluster.heal();
-  });
 }
 
 export function startAloneHoldsForOneDisk(): Promise<void> {
@@ -95,7 +77,7 @@ export function startAloneHoldsForOneDisk(): Promise<void> {
     await startEmptyAndCutOff(cluster);
     await ensureRejects(cluster, 'eu-1', 'empty-alone');
     cluster.heal();
-  }, guarded);
+  });
 }
 
 /** The replaced `default` is first purged already, and then still restorable. The restart gives the store a second id. */
@@ -105,6 +87,7 @@ export async function earlyWritesAreCarriedOver(): Promise<void> {
     await replaceDefault(cluster);
     await cluster.node('us-1').service.namespaces.put('default', { defaultTtlSeconds: 3_600 }, optionsOf());
     await startEmptyAndCutOff(cluster);
+    await startAlone(cluster);
     await cluster.put('eu-1', 'both', 'early');
     await restart(cluster);
     await cluster.settle();
@@ -132,6 +115,7 @@ export function earlyWritesWaitForQuota(): Promise<void> {
     await replaceDefault(cluster);
     await setQuota(1);
     await startEmptyAndCutOff(cluster);
+    await startAlone(cluster);
     await cluster.put('eu-1', 'order', 'early');
     cluster.heal();
     await cluster.settle();

@@ -1,4 +1,4 @@
-// Machines are replaced one by one, each as soon as all nodes pass `/health/ready?data`. The new disks come from older snapshots.
+// Machines are replaced one by one, each as soon as all nodes pass `/health/ready`. The new disks come from older snapshots.
 
 import { deepStrictEqual } from 'node:assert';
 import { KIND } from '@meridian/core/protocol/message-fields';

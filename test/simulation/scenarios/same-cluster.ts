@@ -144,6 +144,7 @@ export function newNodesStartApart(): Promise<void> {
       rename(cluster, node === 'us-1' ? 'tset' : 'test');
       await cluster.start(node);
       await cluster.settle();
+      await cluster.node(node).service.layout.startAlone(optionsOf());
       await cluster.put(node, node, 'early');
       cluster.crash(node);
     }

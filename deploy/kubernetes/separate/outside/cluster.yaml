@@ -1,7 +1,6 @@
 # One region in each Kubernetes cluster. Replace the hosts with those of your load balancers.
 cluster: kubernetes
 secretFile: /run/secrets/cluster/secret
-emptyNodesWait: true
 regions:
   - name: us-east
     latitude: 38.9

@@ -84,7 +84,9 @@ describe('the token of a client', () => {
     [403, 'FORBIDDEN'],
   ])('may be rejected with %i %s, which no other node is asked about', async (status, code) => {
     const reject = (response: ServerResponse, { url }: IncomingMessage) =>
-      url === '/health/ready' ? end(response) : response.writeHead(status).end(JSON.stringify({ code, detail: 'No.' }));
+      url === '/health/ready?data=false'
+        ? end(response)
+        : response.writeHead(status).end(JSON.stringify({ code, detail: 'No.' }));
     const nodes = [await serverWith(reject), await serverWith(reject)];
     const client = new MeridianClient({ endpoints: nodes.map(({ endpoint }) => endpoint), token: TOKEN });
     const error = await failureOf(client.put('k', 1));

@@ -12,7 +12,7 @@ const [PROBE_OFTEN_MS, PROBE_RARELY_MS] = [1_000, 30_000];
 const SHORT_ABSENCE_MS_MAX = 180_000;
 
 /** Fails at a node that is starting, stopping or leaving. */
-export const READINESS_PROBE: HttpRequest = { method: 'GET', path: '/health/ready', skipsQueue: true };
+export const READINESS_PROBE: HttpRequest = { method: 'GET', path: '/health/ready?data=false', skipsQueue: true };
 
 /** A period in which the client prefers another node to its home. */
 interface Absence {

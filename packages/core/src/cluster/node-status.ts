@@ -40,7 +40,7 @@ export interface NodeFacts {
    * - The node started on an empty database, while another node of its store uses a different database.
    */
   readonly isRejectedWhileEmpty: boolean;
-  /** The node's store is empty, and its cluster file makes it wait for a peer with data, or for a majority. */
+  /** The node's store is empty, and it waits for a peer with data, or for a majority. */
   readonly isEmptyAndAlone: boolean;
   /** So many peers reject the node's connections that the fault is probably its own. */
   readonly isRejected: boolean;

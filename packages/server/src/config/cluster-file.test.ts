@@ -24,6 +24,12 @@ wan: { rtt: { "us-east|mars": 90 } }
 const parse = (text: string) => parseClusterFile('/etc/shop/cluster.yaml', text);
 
 describe('a cluster file', () => {
+  it('may say that empty nodes wait, but not that they do not', () => {
+    for (const value of ['true', '2027-01-31T18:00:00Z'])
+      expect(parse(`${SHOP}emptyNodesWait: ${value}`).cluster).toBe('shop');
+    expect(() => parse(`${SHOP}emptyNodesWait: false`)).toThrow('remove this setting');
+  });
+
   it('is read with paths relative to its own directory and defaults filled in', () => {
     const file = parse(SHOP);
     expect(file.secretFile).toBe(resolve('/etc/shop/cluster.secret'));

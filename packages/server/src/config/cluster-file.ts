@@ -8,7 +8,6 @@ import { type AlertReceivers, validateAlertReceivers } from './alerts-section.ts
 import { type ClusterBackupTarget, parseBackupTargets, validateBackupLocations } from './backup-section.ts';
 import { checkClusterRules } from './cluster-rules.ts';
 import { ClusterDocument } from './cluster-schema.ts';
-import { parseEmptyNodesWait } from './empty-nodes.ts';
 import { computeFileDigests, type FileDigests } from './file-digests.ts';
 import { parseLimitsSection } from './limits-section.ts';
 import { estimatedRttMs, indexByLinkName, linkName, measuredRttMs } from './measured-regions.ts';
@@ -72,11 +71,7 @@ export interface ClusterFile {
   /** An absolute path. */
   readonly secretFile: string;
   readonly regions: readonly ClusterRegion[];
-  /**
-   * From this wall-clock time on, a node that starts with an empty store waits for the other stores before it serves.
-   * `undefined`: never.
-   */
-  readonly emptyNodesWaitFromMs?: number | undefined;
+  readonly emptyNodesWaitFromMs: 0;
   /** Round-trip times to emulate between regions, in milliseconds, keyed by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
   /** The regions whose nodes may relay connections for other nodes. `undefined`: all. */
@@ -112,6 +107,11 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
   const errorAt = (fieldPath: string, message: string): SettingError =>
     new SettingError(errorLocation(path, fieldPath), message);
   checkClusterRules(clusterDocument, errorAt);
+  if (clusterDocument.emptyNodesWait === false)
+    throw errorAt(
+      'emptyNodesWait',
+      'remove this setting. An empty node always waits, until: meridian layout start-alone',
+    );
   const regions = clusterDocument.regions.map((region) => resolveRegion(region, directory));
   checkStoreHistory(regions, errorAt);
   return {
@@ -119,7 +119,7 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     cluster: clusterDocument.cluster,
     secretFile: resolve(directory, clusterDocument.secretFile),
     regions,
-    emptyNodesWaitFromMs: parseEmptyNodesWait(clusterDocument.emptyNodesWait, errorAt),
+    emptyNodesWaitFromMs: 0,
     wanRttMs: indexByLinkName(clusterDocument.wan?.rtt ?? {}),
     relayRegions: clusterDocument.links?.relayRegions,
     bulkMbitMax: clusterDocument.links?.bulkMbitMax,

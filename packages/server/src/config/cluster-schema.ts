@@ -173,7 +173,7 @@ export const ClusterDocument = Type.Object(
   {
     cluster: Name,
     secretFile: Text,
-    // Whether, or from what time, a node with an empty store waits for the other stores before it serves.
+    // The cluster files that 0.11.0 wrote have this setting. Every empty node now waits.
     emptyNodesWait: Type.Optional(Type.Unknown()),
     regions: Type.Array(Region, { minItems: 1 }),
     wan: Type.Optional(

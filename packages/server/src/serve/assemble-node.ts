@@ -223,7 +223,6 @@ export async function assembleNode(options: NodeStart) {
     openBackupTarget: createBackupTargetOpener(clusterFile),
     backupSchedules: clusterFile.backupTargets,
     accessRules: clusterFile.access,
-    emptyNodesWaitFromMs: clusterFile.emptyNodesWaitFromMs,
     rateLimits: clusterFile.limits,
     shedding,
     jwtVerifier,

@@ -1,7 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { NAME_PATTERN } from '../../config/cluster-schema.ts';
-import { initialEmptyNodesWait } from '../../config/empty-nodes.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { createSecretFile } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -135,8 +134,6 @@ function clusterText(name: string, sha256: string): string {
   return `# Written by \`meridian init\`. The page "Settings" of the manual explains each field.
 cluster: ${name}
 secretFile: ./${SECRET_FILE}
-# From this time on, a node with an empty store waits for the other stores, if there are any.
-emptyNodesWait: ${initialEmptyNodesWait()}
 regions:
   - name: home
     # The place of the region on the map, in degrees.

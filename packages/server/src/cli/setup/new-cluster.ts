@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { Document, stringify } from 'yaml';
-import { initialEmptyNodesWait } from '../../config/empty-nodes.ts';
 import { isLoopback } from '../../config/loopback.ts';
 import { readConfiguredFile } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
@@ -50,7 +49,6 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   const document = new Document({
     cluster,
     secretFile: `./${FILE_NAMES.secret}`,
-    emptyNodesWait: initialEmptyNodesWait(),
     regions: [],
     access: { tokens: [{ name: 'admin', sha256: hashOfToken(token), roles: ['admin'] }] },
     backup: backupSettings(flags, await identityToRecipient(identity)),

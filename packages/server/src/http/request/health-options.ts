@@ -3,7 +3,7 @@ import type { RequestListener } from 'node:http';
 const HEALTH_CHECK_PATH = /^\/(?:health(?:\/(?:live|ready|cluster))?\/?)?(?:\?|$)/;
 
 /**
- * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or of `/health/ready` for `/`. Runs
+ * Converts HAProxy's `OPTIONS` health check into a `GET` of the same health path, or for `/` of the check for routing. Runs
  * first, so that the check needs no token and is neither queued nor rate-limited. A browser's preflight is left
  * unchanged.
  */
@@ -16,7 +16,7 @@ export function withOptionsAsHealthCheck(handle: RequestListener): RequestListen
       request.headers['access-control-request-method'] === undefined
     ) {
       request.method = 'GET';
-      if (!url.startsWith('/health')) request.url = '/health/ready';
+      if (!url.startsWith('/health')) request.url = '/health/ready?data=false';
     }
     handle(request, response);
   };

@@ -51,6 +51,7 @@ describe('a node that is outside the cluster', () => {
   ])('rejects a %s that had begun before it knew', (_name, ask) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const tell = await startEmpty(cluster);
+      await cluster.node('eu-1').service.layout.startAlone(optionsOf());
       const asked = ask(cluster);
       tell();
       await expect(asked).rejects.toThrow(OUTSIDE);

@@ -40,12 +40,6 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   /** The access control rules. Without them the cluster is open: every client may do everything. */
   readonly accessRules?: AccessRules | undefined;
   readonly rateLimits?: RateLimits | undefined;
-  /**
-   * A node with an empty store that reaches no peer cannot tell a new cluster from a network partition. If it starts at
-   * or after this wall time, it serves nothing until it has reached a store with data, or a majority of the stores.
-   * Default: it never waits.
-   */
-  readonly emptyNodesWaitFromMs?: number | undefined;
   /** Whether requests are rejected under overload, and how many have been. */
   readonly shedding?: LoadShedding;
   /** Verifies the JSON Web Tokens of the issuers that the access rules name. */

@@ -9,7 +9,7 @@ const EMPTY_PEER = {
   sequence: 0,
   lacksFormerData: false,
 };
-const USUAL = { eu: {} as Partial<typeof EMPTY_PEER>, absent: 3, sequence: 0, isOn: true, isNeverBootstrapped: true };
+const USUAL = { eu: {} as Partial<typeof EMPTY_PEER>, absent: 3, sequence: 0, isNeverBootstrapped: true };
 type Situation = Partial<typeof USUAL>;
 
 /** An empty store that has met one empty store, while the others are absent. */
@@ -27,7 +27,7 @@ function started(situation: Situation, entries = new Map<string, string>()) {
     otherStores: () => all.map((peer) => ['', [peer]]),
     isLive: (peer: typeof eu) => peer.isLive,
   };
-  return { start: new EmptyStart(stub(store), peers as never, given, given.isOn), eu, store, entries };
+  return { start: new EmptyStart(stub(store), peers as never, given), eu, store, entries };
 }
 
 it.each<[string, Situation, boolean]>([
@@ -38,9 +38,14 @@ it.each<[string, Situation, boolean]>([
   ['serves once it has met a bootstrapped peer', { eu: { isBootstrapped: true } }, false],
   ['serves once it has met a peer with writes', { eu: { sequence: 1 } }, false],
   ['serves if it has writes', { sequence: 1 }, false],
-  ['serves if waiting is turned off', { isOn: false }, false],
 ])('a store that starts %s', (_name, situation, isWaiting) => {
   expect(started(situation).start.isWaiting).toBe(isWaiting);
+});
+
+it('waits again after a restart in the middle of its copy', () => {
+  const { start, entries } = started({ eu: { sequence: 9, isBootstrapped: true } });
+  start.onTick();
+  expect([start.isWaiting, started({ sequence: 1 }, entries).start.isWaiting]).toEqual([false, true]);
 });
 
 it('does not wait again after a lost connection, after a write, or after "start-alone"', async () => {

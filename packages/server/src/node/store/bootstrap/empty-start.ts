@@ -13,8 +13,8 @@ const COPYING_ENTRY = 'copying-data';
 /**
  * A store that starts empty may be founding a new cluster, or joining a cluster that has data. If it reaches no peer,
  * it cannot tell which. This class answers two questions for such a store:
- * - `isWaiting`: must it still reject requests? With the setting `emptyNodesWait`, it waits until it has contacted a
- *   store that is bootstrapped or has rows, or a majority of the stores, which then form a new cluster.
+ * - `isWaiting`: must it still reject requests? It waits until it has contacted a store that is
+ *   bootstrapped or has rows, or a majority of the stores, which then form a new cluster.
  * - `isCopyingData`: has it joined a cluster that has data, and not yet copied that data?
  */
 export class EmptyStart {
@@ -25,11 +25,16 @@ export class EmptyStart {
   #isWaitOver: boolean;
   #hasStartedSavingEntry = false;
 
-  constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>, isWaitEnabled: boolean) {
+  constructor(store: Store, peers: Peers, bootstrap: Pick<Bootstrap, 'isNeverBootstrapped'>) {
     this.#store = store;
     this.#peers = peers;
     this.#bootstrap = bootstrap;
-    this.#isWaitOver = !isWaitEnabled || store.sequence !== NO_SEQUENCE;
+    this.#isWaitOver = this.#hasOwnData;
+  }
+
+  /** The first part of a copy is no better than none: the store would report the other keys as missing. */
+  get #hasOwnData(): boolean {
+    return this.#store.sequence !== NO_SEQUENCE && !this.isCopyingData;
   }
 
   get isWaiting(): boolean {
@@ -55,7 +60,7 @@ export class EmptyStart {
 
   /** Makes the end of the wait final, so that a lost connection does not restart it. Also saves `COPYING_ENTRY`. */
   onTick(): void {
-    this.#isWaitOver ||= !this.isWaiting || this.#store.sequence !== NO_SEQUENCE;
+    this.#isWaitOver ||= !this.isWaiting || this.#hasOwnData;
     if (this.#hasStartedSavingEntry || !this.isCopyingData) return;
     this.#hasStartedSavingEntry = true;
     // A failing disk is reported elsewhere, and the next tick retries.

@@ -30,7 +30,7 @@ describe('a comparison of stores', () => {
     await cluster.node('us-1').stop();
     cluster.crash('us-1');
     await cluster.start('us-1');
-    await cluster.time.sleep(400);
+    await cluster.time.sleep(1_000);
   }
 
   it('reads no record again after overwrites', () =>

@@ -24,7 +24,7 @@ it('an empty store is ready with data only after its copy, also if it restarts w
     cluster.crash('us-1');
     for (const other of ['eu-1', 'ap-1']) cluster.split('us-1', other);
     await startWithoutStreams(cluster);
-    expect(readiness(cluster)).toEqual({ plain: true, data: false });
+    expect(readiness(cluster)).toEqual({ plain: false, data: false });
     cluster.passes = () => true;
     cluster.heal();
     await cluster.settle();
