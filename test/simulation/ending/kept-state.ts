@@ -16,7 +16,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   ClosedAccess: '#apiTokens #clientsByTokenHash',
   CurrentPlacement: '*',
   IncompleteStores: '#ids',
-  LayoutConnections: '#leaving',
+  LayoutConnections: '*',
   Losses: '#known #open',
   PlacementTable: '*',
   ProposerIdentity: '#floors disputedStores',

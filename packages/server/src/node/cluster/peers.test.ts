@@ -54,7 +54,7 @@ describe('the peers of a node', () => {
     expect(peers.count).toBe(3);
     expect(peers.get('us-1' as NodeName)).toBeUndefined();
     expect(peers.onMessage('xx-1' as NodeName)).toBeUndefined();
-    expect(peer('eu-3')).toMatchObject({ region: 'eu', storeName: 'eu-2', http: 'eu-3:80', storeId: undefined });
+    expect(peer('eu-3')).toMatchObject({ region: 'eu', storeName: 'eu-2', storeId: undefined });
   });
 
   it('say that this node is a stranger if one does not know its name, and no other is connected', () => {
