@@ -47,6 +47,17 @@ describe('settings', () => {
     expect(read(['endpoint'], {}, others).endpoint).toBe('http://127.0.0.1:8001');
   });
 
+  it.each(['EAST', 'BLUE', 'BASE', 'HTTP'])('ignore what Kubernetes sets for the Service meridian-%s', (name) => {
+    const links = {
+      [`MERIDIAN_${name}_PORT`]: 'tcp://10.0.0.1:8001',
+      [`MERIDIAN_${name}_SERVICE_HOST`]: '10.0.0.1',
+      [`MERIDIAN_${name}_SERVICE_PORT_HTTP`]: '8001',
+      [`MERIDIAN_${name}_PORT_8001_TCP_PORT`]: '8001',
+    };
+    expect(read(['basePort'], {}, links)).toEqual(read(['basePort'], {}, {}));
+    expect(() => read(['basePort'], {}, { ...links, MERIDIAN_BAST_PORT: '8101' })).toThrow('MERIDIAN_BASE_PORT');
+  });
+
   it.each([
     ['localhost:8002', 'http://localhost:8002'],
     ['[::1]:8002/', 'http://[::1]:8002'],

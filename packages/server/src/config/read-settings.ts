@@ -54,12 +54,13 @@ export function readSettings<Name extends SettingName>(
   settingNames: readonly Name[],
   sources: SettingSources,
 ): Settings<Name> {
-  checkVariables(sources.env);
+  const env = withoutServiceLinks(sources.env);
+  checkVariables(env);
   const file = readSettingsFile(sources);
   const values = settingNames.map((setting) => {
     const source = [
       { where: settingFlagName(setting), given: sources.flags[setting] },
-      { where: envVariableName(setting), given: sources.env[envVariableName(setting)] || undefined },
+      { where: envVariableName(setting), given: env[envVariableName(setting)] || undefined },
       { where: `${file.path}: ${toKebabCase(setting)}`, given: file.values[toKebabCase(setting)] },
       { where: 'default', given: (SETTINGS[setting] as { defaultText?: string }).defaultText },
     ].find(({ given }) => given !== undefined);
@@ -76,6 +77,17 @@ function parse(setting: SettingName, source: Source): unknown {
   return value;
 }
 
+/**
+ * Kubernetes gives each pod variables for all Services of its namespace. Those of a Service named `meridian-east` are
+ * `MERIDIAN_EAST_PORT=tcp://10.0.0.1:8001`, `MERIDIAN_EAST_SERVICE_HOST`, `MERIDIAN_EAST_PORT_8001_TCP_ADDR` and so on.
+ */
+function withoutServiceLinks(env: SettingSources['env']): SettingSources['env'] {
+  const isLink = (name: string, value = ''): boolean =>
+    /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?$/.test(name) ||
+    (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));
+  return Object.fromEntries(Object.entries(env).filter(([name, value]) => !isLink(name, value)));
+}
+
 function checkVariables(env: SettingSources['env']): void {
   const knownNames = [...SETTING_NAMES.map(envVariableName), ...NON_SETTING_VARIABLES].map((name) =>
     name.slice(PREFIX.length),
@@ -84,7 +96,7 @@ function checkVariables(env: SettingSources['env']): void {
     if (!variable.startsWith(PREFIX) || value === undefined) continue;
     const name = variable.slice(PREFIX.length);
     if (knownNames.includes(name)) continue;
-    // Other programs can use the prefix too: Kubernetes sets MERIDIAN_PORT for a service with this name.
+    // Other programs can use the prefix too, so only a likely misspelling is an error.
     const suggestion = findClosestWord(name, knownNames, Math.ceil(name.length / LETTERS_PER_TYPO));
     if (suggestion === undefined) continue;
     throw new SettingError(variable, `there is no such setting, did you mean '${PREFIX}${suggestion}'?`);
