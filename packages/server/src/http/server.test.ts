@@ -94,25 +94,28 @@ describe('drainClients', () => {
       expect((await client().send(request).until('\r\n\r\n')).text).toContain('Meridian-Draining: 1\r\n');
   });
 
-  it('tells the TypeScript client that it closes an idle connection, and then executes nothing', async () => {
-    await listen({ drainLingerMs: 1 });
-    const put = READERS[0][1].replace('Host: a', 'Host: a\r\nMeridian-Timeout: 1000');
-    const other = await client()
-      .send(READERS[0][1])
-      .until(/201 [\s\S]*\}$/);
-    const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).setEncoding('latin1');
-    socket.write(put);
-    await once(socket, 'data');
-    const [notice, callCount] = [once(socket, 'data'), opened.node.calls.length];
-    await opened.http.drainClients(1, new AbortController().signal);
-    // This request crosses the notice.
-    socket.write(put);
-    expect((await notice)[0]).toMatch(/^HTTP\/1\.1 408 .*\r\nMeridian-Draining: closed\r\n/);
-    await opened.http.stop(LONG_MS);
-    socket.destroy();
-    expect(opened.node.calls).toHaveLength(callCount);
-    expect((await other.closed()).text).not.toContain('408 ');
-  });
+  it.each(READERS)(
+    '%s tells the TypeScript client that it closes an idle connection, and then executes nothing',
+    async (_reader, request) => {
+      await listen({ drainLingerMs: 1 });
+      const put = request.replace('Host: a', 'Host: a\r\nMeridian-Timeout: 1000');
+      const other = await client()
+        .send(request)
+        .until(/201 [\s\S]*\}$/);
+      const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).setEncoding('latin1');
+      socket.write(put);
+      await once(socket, 'data');
+      const [notice, callCount] = [once(socket, 'data'), opened.node.calls.length];
+      await opened.http.drainClients(1, new AbortController().signal);
+      // This request crosses the notice.
+      socket.write(put);
+      expect((await notice)[0]).toMatch(/^HTTP\/1\.1 408 .*\r\nMeridian-Draining: closed\r\n/);
+      await opened.http.stop(LONG_MS);
+      socket.destroy();
+      expect(opened.node.calls).toHaveLength(callCount);
+      expect((await other.closed()).text).not.toContain('408 ');
+    },
+  );
 
   it.each(READERS)('does not close a connection with another request: %s', async (_how, put) => {
     await listen();

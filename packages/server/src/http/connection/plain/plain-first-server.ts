@@ -10,7 +10,7 @@ const IDLE_CHECK_INTERVAL_MS = 250;
  * the CPU time (docs/decisions/own-http-reader.md), and Node's server gets only the connections with other requests.
  */
 export class PlainFirstServer extends Server {
-  readonly #connections = new Set<PlainConnection>();
+  readonly #connections = new Map<Socket, PlainConnection>();
 
   /**
    * Must be called once, before the server listens and after all `connection` listeners have been added.
@@ -24,23 +24,24 @@ export class PlainFirstServer extends Server {
     };
     this.on('connection', (socket: Socket) => {
       const connection = new PlainConnection(socket, handling, passToNodeServer);
-      this.#connections.add(connection);
-      socket.once('close', () => this.#connections.delete(connection));
+      this.#connections.set(socket, connection);
+      socket.once('close', () => this.#connections.delete(socket));
       handling.admit(connection, socket);
     });
+    this.on('request', ({ socket, headers }) => this.#connections.get(socket)?.onRequest(headers));
     const idleCheckTimer = setInterval(() => {
-      for (const connection of this.#connections) connection.closeIfInactive(IDLE_CHECK_INTERVAL_MS);
+      for (const connection of this.#connections.values()) connection.closeIfInactive(IDLE_CHECK_INTERVAL_MS);
     }, IDLE_CHECK_INTERVAL_MS).unref();
     this.once('close', () => clearInterval(idleCheckTimer));
   }
 
   override closeIdleConnections(): void {
+    for (const connection of this.#connections.values()) if (connection.isIdle) connection.closeWithNotice();
     super.closeIdleConnections();
-    for (const connection of this.#connections) if (connection.isIdle) connection.closeWithNotice();
   }
 
   override closeAllConnections(): void {
     super.closeAllConnections();
-    for (const connection of this.#connections) connection.destroy();
+    for (const connection of this.#connections.values()) connection.destroy();
   }
 }

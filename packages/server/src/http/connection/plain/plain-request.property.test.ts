@@ -147,3 +147,12 @@ it.each([
   expect(read(`PUT /kv/a HTTP/1.1\r\nHost: a\r\n${headers}\r\n\r\nabc`)).toBeUndefined();
   expect(read('PUT /kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc')).toBeInstanceOf(PlainRequest);
 });
+
+it('joins the lines that several proxies have added, and leaves other repeated headers to Node', () => {
+  const read = (name: string) =>
+    new PlainRequestParser({} as never).read(
+      Buffer.from(`GET / HTTP/1.1\r\nHost: a\r\n${name}: b\r\n${name}: c\r\n\r\n`),
+    );
+  expect(read('X-Forwarded-For')).toMatchObject({ headers: { 'x-forwarded-for': 'b, c' } });
+  expect(read('Authorization')).toBeUndefined();
+});
