@@ -38,7 +38,11 @@ export function classifyRequest(request: HttpRequest): CallKind {
  * it was rejected and the rejection is stored. `isRetry` means that an earlier attempt may have been applied, or may
  * still be.
  */
-export function classifyResponse(response: HttpResponse, { isLookup, isRetry }: Partial<Attempt> = {}): Ending {
+export function classifyResponse(
+  response: HttpResponse,
+  { isLookup, isRetry }: Partial<Attempt> = {},
+  kind?: CallKind,
+): Ending {
   const { status, headers } = response;
   if (isLookup) {
     // `meridian-replayed` marks a stored result. A gateway may have removed that header, so any success from a node
@@ -47,7 +51,7 @@ export function classifyResponse(response: HttpResponse, { isLookup, isRetry }: 
   } else if (status < 400) return 'done';
   // An error with a ticket is a strong key's rejection of the write, such as a failed condition. The key stores its
   // rejection of a retry, so an earlier attempt that arrives late is rejected too.
-  const hasTicket = headers.has('meridian-ticket');
+  const hasTicket = kind !== 'read' && headers.has('meridian-ticket');
   if (isRetry && hasTicket) return 'done';
   // The key does not store its rejection of a first attempt. If that attempt was slow, the client may have sent a retry
   // meanwhile, which can still succeed. `postponed` makes the retry policy wait for such a retry.

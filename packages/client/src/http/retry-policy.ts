@@ -143,12 +143,17 @@ export function nextStep(
   if (doneIndex >= 0) return { action: 'return', at: doneIndex, isInDoubt: false };
 
   const isInDoubt = call.kind !== 'read' && attempts.some(({ ending }) => attemptMayBeApplied(ending));
-  const rejectedIndex = attempts.findLastIndex(({ ending }) => ending === 'rejected' || ending === 'postponed');
+  const isPending = attempts.some(({ ending }) => ending === undefined);
+  // A duplicate of a read may be what exceeds a rate limit, so the other attempt can still succeed.
+  const awaitsRead = call.kind === 'read' && isPending;
+  const rejectedIndex = attempts.findLastIndex(
+    ({ ending }) => ending === 'rejected' || (ending === 'postponed' && !awaitsRead),
+  );
   if (rejectedIndex >= 0 && (!isInDoubt || call.resolvesUnknownOutcomes))
     return { action: 'return', at: rejectedIndex, isInDoubt };
 
   // The step if nothing more can be sent: wait for the attempts in flight, or fail if there are none.
-  const idle = attempts.some(({ ending }) => ending === undefined) ? WAIT : FAIL;
+  const idle = isPending ? WAIT : FAIL;
   if (nowMs >= call.deadlineMs || attempts.some(({ ending }) => ending === 'rejected')) return idle;
   if (isInDoubt && (call.kind === 'identified' || call.kind === 'plain')) return lookup(call, attempts, last) ?? idle;
 

@@ -177,7 +177,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
         // This header marks a response from a strong namespace, where the writes to a key queue behind each other.
         if (answer.headers.has('meridian-ticket')) this.#onKeyServed(attempt, sentAtMs);
         attempt.answer = answer;
-        this.#onAttemptEnded(attempt, classifyResponse(answer, attempt));
+        this.#onAttemptEnded(attempt, classifyResponse(answer, attempt, this.#call.kind));
       },
       (error: unknown) => {
         attempt.error = error;

@@ -475,6 +475,14 @@ describe('a planned restart', () => {
     expect(one.endpoint).toBe('http://b');
   });
 
+  it('leaves a client at a load balancer while only some of its nodes drain', async () => {
+    const one = client();
+    await readFor(2_000, one);
+    let count = 0;
+    nodes = { a: (request) => (count++ % 4 < 3 ? draining : fine)(request), b: afterMs(90), c: afterMs(150) };
+    expect(await readFor(5_000, one)).toBe(0);
+  });
+
   it.each([
     ['a restart', gone, 3_000, 0],
     ['a restart, from another region', gone, 3_000, 90],
@@ -582,6 +590,13 @@ describe('a client of one endpoint', () => {
     const read = single().get('k');
     await vi.advanceTimersByTimeAsync(1_000);
     expect([(await read)?.value, vi.getTimerCount()]).toEqual(['a', 0]);
+  });
+
+  it('waits for a slow read if its hedge meets a rate limit', async () => {
+    nodes.a = (request) => (asked.length === 1 ? afterMs(1_200) : rejects(429, 'RATE_LIMITED'))(request);
+    const read = single().get('k');
+    await vi.advanceTimersByTimeAsync(1_200);
+    expect([(await read)?.value, asked.length]).toEqual(['a', 2]);
   });
 
   it('hedges each read once, and at most 5% of the calls', async () => {

@@ -17,7 +17,7 @@ import { type AttemptSettings, Attempts, type Served } from './attempts.ts';
 import { HttpConnection, slotRequestOf } from './connection.ts';
 import { HedgeBudget } from './hedge-budget.ts';
 import { Holders } from './holders.ts';
-import { Home, NEAR_MS, READINESS_PROBE } from './home.ts';
+import { Home, hasReadyNode, NEAR_MS, READINESS_PROBE } from './home.ts';
 
 /** How long a node that is not near is preferred before it is compared with others again. */
 const COMPARE_EVERY_MS = 30_000;
@@ -116,6 +116,7 @@ export class Endpoints implements Sender {
   /** When the last comparison ended. */
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   #nextComparisonAtMs = Number.NEGATIVE_INFINITY;
+  #nextDrainingCheckAtMs = 0;
 
   constructor(nodes: readonly HttpConnection[], timeoutMs: number, retryUnsent = false) {
     this.#retryUnsent = retryUnsent;
@@ -227,8 +228,14 @@ export class Endpoints implements Sender {
     if (response.status < 500) this.#home.onResponse(node, elapsedMs);
     if (response.status >= 500) this.#compareSoon();
     // A draining node still serves, so no request needs to wait for the comparison.
-    else if (isDraining(response)) this.#compareInBackground();
+    else if (isDraining(response)) void this.#leaveUnlessReady(node);
     else if (elapsedMs <= NEAR_MS) this.#nextComparisonAtMs = sentAtMs + COMPARE_EVERY_MS;
+  }
+
+  async #leaveUnlessReady(node: HttpConnection): Promise<void> {
+    if (performance.now() < this.#nextDrainingCheckAtMs) return;
+    this.#nextDrainingCheckAtMs = performance.now() + COMPARE_AGAIN_MS;
+    if (!(await hasReadyNode(node))) this.#compareInBackground();
   }
 
   #onFailedOver({ node, answer: response, wasFirstUnreachable }: Served): void {

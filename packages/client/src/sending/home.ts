@@ -10,6 +10,8 @@ export const NEAR_MS = 10;
 /** How often the home is probed during the first `SHORT_ABSENCE_MS_MAX` of an absence, and how often afterwards. */
 const [PROBE_OFTEN_MS, PROBE_RARELY_MS] = [1_000, 30_000];
 const SHORT_ABSENCE_MS_MAX = 180_000;
+/** If one of two nodes drains, eight probes all reach it once in 256 times. They must end long before a node stops. */
+const DRAINING_PROBES = { max: 8, withinMs: 250 };
 
 /** Fails at a node that is starting, stopping or leaving. */
 export const READINESS_PROBE: HttpRequest = { method: 'GET', path: '/health/ready?data=false', skipsQueue: true };
@@ -78,11 +80,24 @@ export class Home {
   }
 }
 
+/**
+ * Whether an endpoint that has reported draining is still ready. A load balancer passes on the reports of all its nodes,
+ * so it takes several probes, each on a new connection, to tell that none of them will stay.
+ */
+export async function hasReadyNode(endpoint: HttpConnection): Promise<boolean> {
+  const endMs = performance.now() + DRAINING_PROBES.withinMs;
+  for (let count = 0; count < DRAINING_PROBES.max && performance.now() < endMs; count++)
+    if ((await timeUntilReady(endpoint, true)) !== undefined) return true;
+  return false;
+}
+
 /** The response time of a readiness probe, or `undefined` if the node is not ready or is slow. */
-async function timeUntilReady(node: HttpConnection): Promise<number | undefined> {
+async function timeUntilReady(node: HttpConnection, wantsNewConnection = false): Promise<number | undefined> {
   const [end, startedMs] = [new AbortController(), performance.now()];
   const timer = setTimeout(() => end.abort(), SLOW_MS);
-  const response = await node.send({ ...READINESS_PROBE, signal: end.signal }).catch(() => undefined);
+  const response = await node
+    .send({ ...READINESS_PROBE, wantsNewConnection, signal: end.signal })
+    .catch(() => undefined);
   clearTimeout(timer);
   return response && response.status < 500 ? performance.now() - startedMs : undefined;
 }
