@@ -28,6 +28,8 @@ export class KeptLog implements Log {
   }
 }
 
+export const SECRET = 'a secret that all nodes share';
+
 /** Nodes `a`, `b` and `c` of one cluster on loopback. */
 export class TcpNetwork {
   readonly ports: ReadonlyMap<NodeName, number>;
@@ -45,7 +47,7 @@ export class TcpNetwork {
     return tcpTransport({
       cluster: 'test',
       node,
-      secret: 'a secret that all nodes share',
+      secret: SECRET,
       listen: { host: '127.0.0.1', port: this.ports.get(node) as number },
       peers: [...this.ports].map(([name, port]) => ({ node: name, host: '127.0.0.1', port })),
       clock: systemClock,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { systemClock } from '@meridian/server/adapters/system/system-clock';
 import { systemRandom } from '@meridian/server/adapters/system/system-random';
-import { openPeerTls } from '@meridian/server/adapters/tls/peer-tls.testing';
+import { openPeerCertificates } from '@meridian/server/adapters/tls/peer-tls.testing';
 import { WanTransport } from '@meridian/server/adapters/wan/wan-transport';
 import { afterAll } from 'vitest';
 import { Authority } from '../support/certificates.ts';
@@ -26,13 +26,14 @@ describeTransport('tcp between regions', async () => {
 const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-describeTransport('tcp with TLS', async () => {
+describeTransport('tcp with certificates', async () => {
   const authority = new Authority(directory);
   const paths = { ...authority.issue('nodes', 'IP:127.0.0.1'), ca: authority.rootCertificate };
   const network = await TcpNetwork.open();
   return {
     ...realTime,
-    make: (node) => network.make(node, { tls: openPeerTls('require', { paths, log: new KeptLog() }) }),
+    make: (node) =>
+      network.make(node, { certificates: openPeerCertificates('require', { paths, log: new KeptLog() }) }),
   };
 });
 

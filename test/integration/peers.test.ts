@@ -89,8 +89,8 @@ describe('a connection to the peer port', () => {
     };
   }
 
-  function stranger(): Impostor {
-    const impostor = new Impostor(cluster.place(HOST).peer);
+  function stranger(secretForTls: Uint8Array | undefined): Impostor {
+    const impostor = new Impostor(cluster.place(HOST).peer, secretForTls);
     impostors.push(impostor);
     return impostor;
   }
@@ -109,9 +109,9 @@ describe('a connection to the peer port', () => {
     rejection: string,
     reason: RegExp,
     act: (impostor: Impostor) => Promise<unknown>,
+    impostor = stranger(secret),
   ): Promise<void> {
     const from = cluster.process(HOST).events().length;
-    const impostor = stranger();
     await act(impostor);
     await impostor.closed;
     const logged = await eventually(async () => warnings(from).length > 0 && warnings(from), {
@@ -141,6 +141,7 @@ describe('a connection to the peer port', () => {
       'oversized',
       /a peer connection was rejected: it sent a frame of \d+ bytes; the limit is 4096/,
       (it) => it.send(Buffer.from('GET / HTTP/1.1\r\nHost: a\r\n\r\n')),
+      stranger(undefined),
     ));
 
   it('is rejected with its own reason if it uses an old protocol version', () =>
@@ -153,9 +154,13 @@ describe('a connection to the peer port', () => {
   it('is rejected if it does not know the secret', () =>
     expectRejected(
       'secret',
-      /a peer connection was rejected: "ap-1" does not know the cluster's secret/,
-      notProved({ secret: randomBytes(32) }),
+      /a peer connection was rejected: it has another secret/,
+      notProved({}),
+      stranger(randomBytes(32)),
     ));
+
+  it('is rejected if it knows the secret, but does not use TLS', () =>
+    expectRejected('tls', /"ap-1" does not use TLS/, notProved({}), stranger(undefined)));
 
   it('is rejected if it belongs to another cluster', () =>
     expectRejected('cluster', /it belongs to cluster "other", this node to "test"/, notProved({ cluster: 'other' })));
@@ -190,7 +195,7 @@ describe('a connection to the peer port', () => {
     ));
 
   it('does no harm if it sends false claims after the handshake', async () => {
-    const impostor = stranger();
+    const impostor = stranger(secret);
     expect(await impostor.handshake(HOST, claims())).toBe(true);
     await impostor.send(packed([ORIGIN, null, 'test', [], true, [], false]));
     await impostor.send(packed([HELLO, 'no-such-store', 'no-such-store.xxxxxxxx', 1, true, []]));

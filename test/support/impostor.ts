@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
 import { deriveKey } from '@meridian/server/adapters/system/derive-key';
@@ -6,6 +7,7 @@ import { FrameReader } from '@meridian/server/adapters/tcp/frame-reader';
 import { dialerHandshake } from '@meridian/server/adapters/tcp/handshake/handshake';
 import { NONCE_CHARS } from '@meridian/server/adapters/tcp/handshake/handshake-frames';
 import { firstConnection } from '@meridian/server/adapters/tcp/handshake/intents.testing';
+import { secretClientOptions } from '@meridian/server/adapters/tls/secret-tls';
 import { systemRandom } from './system-random.ts';
 
 export interface Claims {
@@ -22,9 +24,11 @@ export class Impostor {
   /** Resolves when the node has closed the connection. */
   readonly closed: Promise<void>;
 
-  constructor(address: string) {
+  /** With `secret`, the connection uses TLS. */
+  constructor(address: string, secret?: Uint8Array) {
     const at = address.lastIndexOf(':');
-    this.#socket = connect({ host: address.slice(0, at), port: Number(address.slice(at + 1)) });
+    const to = { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
+    this.#socket = secret ? connectTls({ ...to, ...secretClientOptions(deriveKey(secret, 'peers')) }) : connect(to);
     this.#socket.on('error', () => undefined);
     this.#opened = new Promise((resolve) => this.#socket.once('connect', () => resolve()));
     this.closed = new Promise((resolve) => this.#socket.once('close', () => resolve()));
@@ -43,7 +47,8 @@ export class Impostor {
       node: node as NodeName,
       key: deriveKey(deriveKey(secret, 'peers'), 'peer handshake'),
       nonce: systemRandom.id(NONCE_CHARS),
-      tls: 'off' as const,
+      certificateMode: 'off' as const,
+      encryption: 'secret' as const,
       isKnownPeer: () => true,
     };
     const steps = dialerHandshake(self, to as NodeName, firstConnection());

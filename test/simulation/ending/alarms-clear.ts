@@ -52,7 +52,7 @@ async function statusCheck(service: Service): Promise<FailedCheck | undefined> {
   const [health, regions] = await Promise.all([service.status.health(), service.status.regions()]);
   // A namespace that a workload has filled is still full, so the cause of that alarm is not gone.
   const seen: ClusterStatus = {
-    health: { ...health, nearQuota: [], hasUnencryptedLinks: false, endingTokens: [] },
+    health: { ...health, nearQuota: [], endingTokens: [] },
     regions,
   };
   if (isClusterHealthy(seen)) return undefined;

@@ -143,8 +143,6 @@ export interface HealthAnswer {
   readonly problems: readonly string[];
   /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
   readonly warnings?: readonly string[];
-  /** Whether data may be sent to other nodes without TLS, although they are on other machines or clients use TLS. */
-  readonly hasUnencryptedLinks: boolean;
   /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens: readonly {
     readonly id: string;

@@ -53,7 +53,6 @@ it.each([
   [{ health: removal(0), eu: { reachable: false } }, /if it is lost: meridian layout retire eu-1$/],
   [{ health: { nearQuota: [{ name: 'shop', bytes: 999, quotaBytes: 1_000 }] } }, /^warning: .* shop uses 99%/],
   [{ health: { nearQuota: [{ name: 'shop', bytes: 1_000, quotaBytes: 1_000 }] } }, /^failure: .* shop uses 100%/],
-  [{ health: { hasUnencryptedLinks: true } }, /^warning: us-1 may send data to other nodes unencrypted/],
   [{ health: { endingTokens: [{ name: 'app', expiresAtMs: 150_000 }] } }, /^warning: the token app ends in 30 s$/],
 ])('has one line for %j', (changes, line) => expect(concerns(changes)).toEqual([expect.stringMatching(line)]));
 

@@ -46,7 +46,7 @@ export function concernsOf({ health, regions }: ClusterStatus, nowMs: number): C
     ...garbageCollectionConcerns({ health, regions }, nowMs),
     ...jobConcerns(health),
     ...quotaConcerns(health),
-    ...securityConcerns(health, nowMs),
+    ...tokenConcerns(health, nowMs),
   ];
 }
 
@@ -204,15 +204,10 @@ function quotaConcerns({ nearQuota }: Health): Concern[] {
   });
 }
 
-/** Reports unencrypted peer links, and tokens that expire soon. */
-function securityConcerns({ node, hasUnencryptedLinks, endingTokens }: Health, nowMs: number): Concern[] {
-  const links = `${node} may send data to other nodes unencrypted: start all nodes with --peer-tls require`;
-  return [
-    ...(hasUnencryptedLinks ? [links] : []),
-    ...endingTokens.map(
-      ({ name, expiresAtMs }) => `the token ${name} ends in ${durationText(Math.max(0, expiresAtMs - nowMs))}`,
-    ),
-  ].map((line) => concern('warning', line));
+function tokenConcerns({ endingTokens }: Health, nowMs: number): Concern[] {
+  return endingTokens.map(({ name, expiresAtMs }) =>
+    concern('warning', `the token ${name} ends in ${durationText(Math.max(0, expiresAtMs - nowMs))}`),
+  );
 }
 
 /** A warning line if access control is off, or is not enforced. */

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { SettingError } from './setting-error.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** `off`: no TLS. `accept`: both TLS and plaintext. `require`: TLS only. */
+/** Whether connections use certificates. Without them, clients send plaintext, and peers use TLS with the cluster secret. */
 export type TlsMode = 'off' | 'accept' | 'require';
 
 export interface TlsSettings {
@@ -15,7 +15,7 @@ export interface TlsSettings {
 }
 
 /**
- * Returns `undefined` if the node uses no TLS.
+ * Returns `undefined` if the node has no certificate.
  * @throws SettingError if a setting that another depends on is missing, so that a node never serves without TLS by mistake
  */
 export function tlsSettings(settings: NodeSettings): TlsSettings | undefined {

@@ -6,8 +6,6 @@ export interface TokenExpiry {
 
 /** Security risks that `/health/` reports in addition to the node's status. */
 export interface SecurityRisks {
-  /** Whether traffic to other nodes may go without TLS, although they are on other machines or clients use TLS. */
-  readonly hasUnencryptedLinks: boolean;
   /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens: readonly TokenExpiry[];
 }

@@ -178,7 +178,7 @@ export async function assembleNode(options: NodeStart) {
     onReplaced: options.onReplaced,
     databaseUser: buildDatabaseUser(clusterFile, nodeEntry, secrets, settings.adoptStore),
   };
-  const tls = await openTls(settings, system, clusterFile.access?.certificates !== undefined);
+  const tls = openTls(settings, system, clusterFile.access?.certificates !== undefined);
   const placement = new PlacementTable(layoutFromClusterFile(clusterFile), xxh3Hashes.text);
   const tcp = openTcp(
     { ...nodeEntry, peer: settings.peerListen ?? nodeEntry.peer },
@@ -301,16 +301,10 @@ export async function assembleNode(options: NodeStart) {
     clusterFile,
     secrets,
     nodeEntry,
-    settings,
     tls,
     tokenExpiries: () => meridian.tokenExpiries(),
     cpu: () => cpuLoad.stats(),
   });
-  if (machine.securityRisks().hasUnencryptedLinks)
-    log.warn(
-      { event: 'tls.peers_unencrypted' },
-      'traffic between nodes may be unencrypted; use --peer-tls require, unless the network encrypts it',
-    );
   const http = await createHttpServer({
     machine,
     spans: options.spans,
@@ -437,7 +431,7 @@ function openTcp(
     peers: others.map(({ name, peer }) => ({ node: name, ...splitAddress(peer) })),
     clock: systemClock,
     random: systemRandom,
-    tls: tls?.peers,
+    certificates: tls?.peers,
   });
 }
 

@@ -6,31 +6,17 @@ import { json } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openMachine } from './open-machine.ts';
 import type { OpenedTls } from './open-tls.ts';
-import { clusterWith, settingsWith } from './serve.testing.ts';
+import { clusterWith } from './serve.testing.ts';
 
 const DAY_MS = 24 * 3_600_000;
 const TLS = { files: { current: { expiries: [{ expiresAtMs: 9 }, { expiresAtMs: 5 }] } } } as unknown as OpenedTls;
 
 function open(cluster = clusterWith(), more: Partial<Parameters<typeof openMachine>[0]> = {}) {
-  const usual = { secrets: [Uint8Array.of(1)], settings: settingsWith(), tls: undefined, tokenExpiries: () => [] };
+  const usual = { secrets: [Uint8Array.of(1)], tls: undefined, tokenExpiries: () => [] };
   return openMachine({ ...cluster, ...usual, cpu: () => null, ...more });
 }
 
 describe('a node tells its operator', () => {
-  const here = { http: 'one.example:1', peer: 'one.example:2' };
-  const there = { http: 'two.example:1', peer: 'two.example:2' };
-
-  it.each([
-    ['a peer on another machine', true, [here, there], 'accept', undefined],
-    ['a peer that must use TLS', false, [here, there], 'require', TLS],
-    ['no peer', false, [here], 'off', TLS],
-    ['a peer on its machine', false, [{}, {}], 'off', undefined],
-    ['a peer on its machine and TLS for clients', true, [{}, {}], 'off', TLS],
-  ])('whether links are unencrypted, with %s: %s', (_what, isUnencrypted, nodes, peerTls, tls) => {
-    const machine = open(clusterWith({}, nodes), { settings: settingsWith({ peerTls }), tls });
-    expect(machine.securityRisks().hasUnencryptedLinks).toBe(isUnencrypted);
-  });
-
   it('of up to 20 tokens that end within two weeks', () => {
     const shownOf = (days: readonly number[]) => {
       const tokenExpiries = () => days.map((left) => ({ id: '', name: '', expiresAtMs: Date.now() + left * DAY_MS }));

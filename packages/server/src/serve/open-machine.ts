@@ -1,16 +1,13 @@
-// Implements the `Machine` port, for `meridian doctor` and `/health/`: host stats, the test alert, and *precautions*
-// (warnings about unencrypted links between nodes, and about access tokens that expire soon).
+// Implements the `Machine` port, for `meridian doctor` and `/health/`: host stats, the test alert, and the access
+// tokens that expire soon.
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { createReceiverCaller } from '../adapters/alerts/call-receiver.ts';
 import { measureDiskSyncMs, openFileStats } from '../adapters/system/machine-stats.ts';
 import { systemClock } from '../adapters/system/system-clock.ts';
 import { xxh3Hashes } from '../adapters/system/xxh3-hashes.ts';
-import { splitAddress } from '../adapters/tcp/address.ts';
 import { type ClusterFile, type ClusterNode, readClusterFile } from '../config/cluster-file.ts';
 import { digestOfSecrets } from '../config/file-digests.ts';
-import { isLoopback } from '../config/loopback.ts';
-import type { NodeSettings } from '../config/settings.ts';
 import { alertMessage } from '../observability/alerts/alert-message.ts';
 import type { CpuStats, Machine, TokenExpiry } from '../ports/machine.ts';
 import { EXPIRES_SOON_MS } from './adapter-problems.ts';
@@ -25,31 +22,17 @@ interface Dependencies {
   readonly secrets: readonly Uint8Array[];
   /** This node's entry in the cluster file. */
   readonly nodeEntry: ClusterNode;
-  readonly settings: NodeSettings;
   readonly tls: OpenedTls | undefined;
   /** When each access token expires. */
   readonly tokenExpiries: () => readonly TokenExpiry[];
   readonly cpu: () => CpuStats | null;
 }
 
-export function openMachine({
-  clusterFile,
-  secrets,
-  nodeEntry,
-  settings,
-  tls,
-  tokenExpiries,
-  cpu,
-}: Dependencies): Machine {
-  const others = clusterFile.regions.flatMap(({ nodes }) => nodes).filter(({ name }) => name !== nodeEntry.name);
-  const hasUnencryptedLinks =
-    settings.peerTls !== 'require' &&
-    others.some(({ peer }) => tls !== undefined || !isLoopback(splitAddress(peer).host));
+export function openMachine({ clusterFile, secrets, nodeEntry, tls, tokenExpiries, cpu }: Dependencies): Machine {
   const { webhook } = clusterFile.alerts;
   let lastSyncMeasurement: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
   return {
     securityRisks: () => ({
-      hasUnencryptedLinks,
       endingTokens: tokenExpiries()
         .filter(({ expiresAtMs }) => expiresAtMs - systemClock.wallMs() < EXPIRES_SOON_MS)
         .slice(0, TOKENS_SHOWN),

@@ -13,12 +13,12 @@ import { SettingError } from '../config/setting-error.ts';
 import { type OpenedTls, openTls } from './open-tls.ts';
 import { settingsWith } from './serve.testing.ts';
 
-async function open(flags: object, clientsMayLogIn = false, issue: Issue = {}) {
+function open(flags: object, clientsMayLogIn = false, issue: Issue = {}) {
   const authority = new Authority(temporaryDirectory());
   const { certificate, key } = authority.issue('us-1', 'IP:127.0.0.1', issue);
   const files = { tlsCertificateFile: certificate, tlsKeyFile: key, tlsCaFile: authority.rootCertificate };
   const log = new KeptLog();
-  const tls = await openTls(settingsWith({ ...files, ...flags }), { clock: systemClock, log }, clientsMayLogIn);
+  const tls = openTls(settingsWith({ ...files, ...flags }), { clock: systemClock, log }, clientsMayLogIn);
   return { tls: tls as OpenedTls, log, authority, key };
 }
 
@@ -42,8 +42,8 @@ describe('a node with a certificate', () => {
     ['require', false],
     ['accept', true],
     ['off', undefined],
-  ])('treats clients of HTTP and of Redis as --http-tls %s says', async (httpTls, allowsPlain) => {
-    const { tls } = await open({ httpTls });
+  ])('treats clients of HTTP and of Redis as --http-tls %s says', (httpTls, allowsPlain) => {
+    const { tls } = open({ httpTls });
     expect([tls.httpPort?.allowsPlain, tls.createRedisPort()?.allowsPlain]).toEqual([allowsPlain, allowsPlain]);
     expect(tls.peers).toBeUndefined();
   });
@@ -52,27 +52,21 @@ describe('a node with a certificate', () => {
     [true, 'CN=cart'],
     [false, 'anybody'],
   ])('knows clients by their certificates only if they may log in with them: %s', async (mayLogIn, client) => {
-    const { tls, authority, log } = await open({}, mayLogIn);
+    const { tls, authority, log } = open({}, mayLogIn);
     expect([await takenAs(tls.httpPort, authority, 'cart'), log.warnings()]).toEqual([client, []]);
   });
 
-  it.each([{ httpTls: 'off' }, { tlsCaFile: undefined }])('warns that clients cannot log in with %o', async (flags) => {
-    expect((await open(flags, true)).log.warnings().join()).toContain('cannot log in with certificates');
+  it.each([{ httpTls: 'off' }, { tlsCaFile: undefined }])('warns that clients cannot log in with %o', (flags) => {
+    expect(open(flags, true).log.warnings().join()).toContain('cannot log in with certificates');
   });
 
-  it('rejects a peer without a certificate, and counts that', async () => {
-    const { tls, authority } = await open({ peerTls: 'require' });
-    expect([tls.peers?.mode, await takenAs(tls.peers?.port, authority)]).toEqual(['require', '']);
-    await expect.poll(() => tls.metrics.find(({ gauge }) => gauge === 'peer_tls_failures')?.read()).toBe(1);
+  it('does not start if its peers would reject it', () => {
+    open({}, false, { usage: 'serverAuth' });
+    expect(() => open({ peerTls: 'accept' }, false, { usage: 'serverAuth' })).toThrow(SettingError);
   });
 
-  it('does not start if its peers would reject it', async () => {
-    await open({}, false, { usage: 'serverAuth' });
-    await expect(open({ peerTls: 'accept' }, false, { usage: 'serverAuth' })).rejects.toThrow(SettingError);
-  });
-
-  it('reloads its files on request, and shows in its metrics whether they are used and when they expire', async () => {
-    const { tls, authority, key } = await open({});
+  it('reloads its files on request, and shows in its metrics whether they are used and when they expire', () => {
+    const { tls, authority, key } = open({});
     const reload = () => {
       tls.files.reload();
       const leftSeconds = (tls.labeledMetrics[0]?.read()[0]?.value ?? 0) - Date.now() / 1_000;
@@ -85,8 +79,8 @@ describe('a node with a certificate', () => {
   });
 });
 
-it('does not warn of a node without TLS if no client may log in with a certificate', async () => {
+it('does not warn of a node without TLS if no client may log in with a certificate', () => {
   const log = new KeptLog();
-  expect(await openTls(settingsWith({}), { clock: systemClock, log }, false)).toBeUndefined();
+  expect(openTls(settingsWith({}), { clock: systemClock, log }, false)).toBeUndefined();
   expect(log.warnings()).toEqual([]);
 });

@@ -1,7 +1,7 @@
-import { TCP_LIMITS } from '../adapters/tcp/limits.ts';
-import type { CertificateFiles } from '../adapters/tls/certificate-files.ts';
-import type { PeerTls } from '../adapters/tls/peer-tls.ts';
-import type { TlsPort } from '../adapters/tls/tls-port.ts';
+import { CertificateFiles } from '../adapters/tls/certificate-files.ts';
+import { certificateMetrics, httpTlsMetric } from '../adapters/tls/metrics.ts';
+import type { PeerCertificates } from '../adapters/tls/peer-tls.ts';
+import { TlsPort } from '../adapters/tls/tls-port.ts';
 import { SettingError } from '../config/setting-error.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import { type TlsSettings, tlsSettings } from '../config/tls-settings.ts';
@@ -20,8 +20,8 @@ export interface OpenedTls {
   readonly httpPort: TlsPort | undefined;
   /** Creates the TLS port for Redis clients, which have the same TLS settings as HTTP clients. */
   readonly createRedisPort: () => TlsPort | undefined;
-  /** `undefined` if nodes connect to each other without TLS. */
-  readonly peers: PeerTls | undefined;
+  /** `undefined` if nodes connect to each other without certificates. */
+  readonly peers: PeerCertificates | undefined;
   readonly metrics: readonly AdapterMetric[];
   /** The metrics that have one series per certificate. */
   readonly labeledMetrics: readonly LabeledMetric[];
@@ -34,11 +34,7 @@ export interface OpenedTls {
  * `clientsMayLogIn`, the certificates of HTTP clients can grant them permissions.
  * @throws SettingError if a file cannot be used
  */
-export async function openTls(
-  settings: NodeSettings,
-  system: System,
-  clientsMayLogIn: boolean,
-): Promise<OpenedTls | undefined> {
+export function openTls(settings: NodeSettings, system: System, clientsMayLogIn: boolean): OpenedTls | undefined {
   const tls = tlsSettings(settings);
   const canCheckClients = tls !== undefined && tls.http !== 'off' && tls.paths.ca !== undefined;
   if (clientsMayLogIn && !canCheckClients)
@@ -47,13 +43,7 @@ export async function openTls(
       'clients cannot log in with certificates at this node; enable TLS for HTTP clients and set --tls-ca-file',
     );
   if (!tls) return undefined;
-  const [{ CertificateFiles }, { certificateMetrics, tlsPortMetrics }, { peerTls }, { TlsPort }] = await Promise.all([
-    import('../adapters/tls/certificate-files.ts'),
-    import('../adapters/tls/metrics.ts'),
-    import('../adapters/tls/peer-tls.ts'),
-    import('../adapters/tls/tls-port.ts'),
-  ]);
-  const files = openFiles(CertificateFiles, tls, system);
+  const files = openFiles(tls, system);
   const { metrics, labeledMetrics } = certificateMetrics(files);
   const clientPort = (protocols: readonly string[]): TlsPort | undefined =>
     tls.http === 'off'
@@ -68,36 +58,19 @@ export async function openTls(
           protocols,
         });
   const httpPort = clientPort(['http/1.1']);
-  const peerPort =
-    tls.peers === 'off'
-      ? undefined
-      : new TlsPort({
-          ...system,
-          files,
-          // With `require`, the node handshake rejects plaintext connections and gives the reason.
-          allowsPlain: true,
-          clientCertificates: 'required',
-          handshakeMs: TCP_LIMITS.handshakeMs,
-          pendingHandshakesMax: TCP_LIMITS.unauthenticatedMax,
-          protocols: [],
-        });
   return {
     files,
     httpPort,
     createRedisPort: () => clientPort([]),
-    peers: peerPort && tls.peers !== 'off' ? peerTls(tls.peers, peerPort, files) : undefined,
-    metrics: [
-      ...metrics,
-      ...(httpPort ? [tlsPortMetrics('http', httpPort)] : []),
-      ...(peerPort ? [tlsPortMetrics('peer', peerPort)] : []),
-    ],
+    peers: tls.peers === 'off' ? undefined : { mode: tls.peers, files },
+    metrics: [...metrics, ...(httpPort ? [httpTlsMetric(httpPort)] : [])],
     labeledMetrics,
   };
 }
 
-function openFiles(Files: typeof CertificateFiles, { paths, peers }: TlsSettings, system: System): CertificateFiles {
+function openFiles({ paths, peers }: TlsSettings, system: System): CertificateFiles {
   try {
-    return new Files({ ...system, paths, isForPeers: peers !== 'off' });
+    return new CertificateFiles({ ...system, paths, isForPeers: peers !== 'off' });
   } catch (error) {
     throw new SettingError('TLS', (error as Error).message);
   }

@@ -1,10 +1,11 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { expect, it, onTestFinished } from 'vitest';
 import { A, B, C, Listener } from '../../../../../test/conformance/transport.ts';
-import { TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
+import { KeptLog, SECRET, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { PeerTls } from '../tls/peer-tls.ts';
 import { Connector } from './connector.ts';
 import { NONCE_CHARS } from './handshake/handshake-frames.ts';
 import { TCP_LIMITS } from './limits.ts';
@@ -17,9 +18,9 @@ const LIMITS = { ...TCP_LIMITS, handshakeMs: 600_000, redialAfterSilenceMs: 600_
 const SELF = {
   cluster: 'test',
   node: A,
-  key: deriveKey('a secret that all nodes share', 'peer handshake'),
+  key: deriveKey(SECRET, 'peer handshake'),
   versions: VERSIONS,
-  tls: 'off',
+  certificateMode: 'off',
   isKnownPeer: () => true,
 } as const;
 
@@ -40,10 +41,15 @@ async function detourWith(options: Partial<Record<NodeName, Partial<TcpOptions>>
   await expect.poll(() => relay.isUp(B)).toBe(true);
   const owner = { onClosed() {}, onPartialMessage() {} } as unknown as ConnectionDependencies['owner'];
   const parts = { clock: systemClock, limits: LIMITS, metrics: emptyMetrics(), isInOtherRegion: () => false, owner };
-  const connector = new Connector(parts, () => ({ ...SELF, nonce: systemRandom.id(NONCE_CHARS) }), undefined);
+  const tls = new PeerTls({ ...parts, secrets: [SECRET], certificates: undefined, log: new KeptLog() });
+  const connector = new Connector(
+    parts,
+    (encryption) => ({ ...SELF, encryption, nonce: systemRandom.id(NONCE_CHARS) }),
+    tls,
+  );
   const stopAt = (node: NodeName) => ({
     address: { node, host: '127.0.0.1', port: network.ports.get(node)! },
-    usesTls: false,
+    encryption: 'secret' as const,
   });
   const intent = {
     purpose: { kind: 'main', dialerProcessId: 'one', attemptNumber: 1, relayOrDestination: C },

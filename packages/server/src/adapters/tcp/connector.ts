@@ -3,7 +3,7 @@
 // on forwards all bytes, and the second with the peer.
 
 import { connect, type Socket } from 'node:net';
-import type { PeerTls } from '../tls/peer-tls.ts';
+import type { Encryption, PeerTls } from '../tls/peer-tls.ts';
 import type { TcpPeer } from './dialer.ts';
 import {
   type DialerHandshake,
@@ -12,12 +12,13 @@ import {
   type LocalHandshakeInfo,
 } from './handshake/handshake.ts';
 import { SOCKET_OPTIONS } from './limits.ts';
+import type { PeerFault } from './metrics.ts';
 import { type ConnectionDependencies, type ConnectionOwner, PeerConnection } from './peer-connection.ts';
 
 /** A node to connect to. */
 export interface DialTarget {
   readonly address: TcpPeer;
-  readonly usesTls: boolean;
+  readonly encryption: Encryption;
 }
 
 /** One attempt to connect to a peer. As a `DialTarget`, it is that peer. */
@@ -36,19 +37,21 @@ export function dial(
   address: TcpPeer,
   handshake: DialerHandshake,
   dependencies: ConnectionDependencies,
-  tls: PeerTls | undefined,
+  tls: PeerTls,
   relaySocket?: Socket,
 ): PeerConnection {
   const { host, port } = address;
+  const { encryption } = handshake;
   const events = {
     onSecure: () => connection.sendFrame(handshake.firstFrame),
-    onFailure: (reason: string) => connection.close(`there is no TLS connection: ${reason}`, 'tls'),
+    onFailure: (reason: string, fault: PeerFault) => connection.close(reason, fault),
   };
-  const socket = tls
-    ? tls.connect(address, events, relaySocket)
-    : (relaySocket ?? connect({ host, port, ...SOCKET_OPTIONS }));
+  const socket =
+    encryption !== 'none'
+      ? tls.connect(address, encryption, events, relaySocket)
+      : (relaySocket ?? connect({ host, port, ...SOCKET_OPTIONS }));
   const connection = new PeerConnection(socket, `${host}:${port}`, handshake, dependencies);
-  if (!tls) connection.sendFrame(handshake.firstFrame);
+  if (encryption === 'none') connection.sendFrame(handshake.firstFrame);
   return connection;
 }
 
@@ -60,16 +63,16 @@ export function dial(
  */
 export class Connector {
   readonly #dependencies: ConnectionDependencies;
-  readonly #newHandshakeInfo: (isSecure: boolean) => LocalHandshakeInfo;
-  readonly #tls: PeerTls | undefined;
+  readonly #newHandshakeInfo: (encryption: Encryption) => LocalHandshakeInfo;
+  readonly #tls: PeerTls;
   readonly #unauthenticated = new Set<PeerConnection>();
   #isStopped = false;
 
   /** `self` builds this node's description of itself for one handshake. */
   constructor(
     dependencies: ConnectionDependencies,
-    self: (isSecure: boolean) => LocalHandshakeInfo,
-    tls: PeerTls | undefined,
+    self: (encryption: Encryption) => LocalHandshakeInfo,
+    tls: PeerTls,
   ) {
     this.#dependencies = dependencies;
     this.#newHandshakeInfo = self;
@@ -94,7 +97,7 @@ export class Connector {
   }
 
   /** Runs one handshake of `attempt`, with the node in the second argument: `attempt.relay`, or the peer itself. */
-  #connect(attempt: DialAttempt, { address, usesTls }: DialTarget, intent: DialIntent, relaySocket?: Socket): void {
+  #connect(attempt: DialAttempt, { address, encryption }: DialTarget, intent: DialIntent, relaySocket?: Socket): void {
     if (this.#isStopped) return;
     const transportOwner = this.#dependencies.owner;
     // Until the connection is authenticated, its events go to this attempt instead of the transport.
@@ -113,21 +116,20 @@ export class Connector {
         this.#connect(attempt, attempt, attempt.intent, socket);
       },
       // The handshake has shown that both sides can use TLS, but this connection does not.
-      onTlsNeeded: (connection) => {
+      onTlsNeeded: (connection, required) => {
         this.#unauthenticated.delete(connection);
         connection.close('the connection is being replaced by a TLS connection');
 
         if (intent.purpose.kind === 'relay')
           attempt.onFailed('the relaying node has switched to TLS, so a new connection is needed');
-        else this.connect({ ...attempt, usesTls: true });
+        else this.connect({ ...attempt, encryption: required });
       },
       onClosed: (connection, reason, rejection) => {
         if (isHandedOver) transportOwner.onClosed(connection, reason, rejection);
         else if (this.#unauthenticated.delete(connection) && !this.#isStopped) attempt.onFailed(reason);
       },
     };
-    const tls = usesTls || this.#tls?.mode === 'require' ? this.#tls : undefined;
-    const handshake = dialerHandshake(this.#newHandshakeInfo(tls !== undefined), address.node, intent);
-    this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, tls, relaySocket));
+    const handshake = dialerHandshake(this.#newHandshakeInfo(encryption), address.node, intent);
+    this.#unauthenticated.add(dial(address, handshake, { ...this.#dependencies, owner }, this.#tls, relaySocket));
   }
 }

@@ -31,8 +31,6 @@ export class Dialer {
   connection: PeerConnection | undefined;
   /** When the latest connection was authenticated. `undefined` if its handshake has not succeeded. */
   authenticatedAtMs: number | undefined;
-  /** Whether the peer has offered TLS. Holds for the next attempt only, because the peer may restart without TLS. */
-  offersTls = false;
   /** Why the peer rejected this node when it was last reachable. */
   rejectionReason: string | undefined;
   /** The time since which the peer has rejected this node because another node with the same name is connected. */
@@ -78,7 +76,7 @@ const CONFIGURATION_REJECTIONS: ReadonlySet<PeerFault> = new Set(['version', 'cl
  * match.
  */
 export function toConnectionRejection(rejection: PeerFault, reason: string): ConnectionRejection {
-  // A proxy without a server behind it also makes TLS fail, so a TLS failure is a mismatch only if the peer reports it.
+  // Either side's certificate, or a proxy, can make TLS fail, so a TLS failure is a mismatch only if the peer reports it.
   const isSettingsMismatch =
     CONFIGURATION_REJECTIONS.has(rejection) || (rejection === 'tls' && reason.startsWith(PEER_REJECTED_PREFIX));
   return { reason, isNotInPeerLayout: rejection === 'unknown-node', isSettingsMismatch };

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
+import { encryptionOf, OTHER_SECRET } from '../tls/peer-tls.ts';
 import { duplicateNameRejection, type HandshakeStep, listenerHandshake } from './handshake/handshake.ts';
 import type { ConnectionPurpose } from './handshake/handshake-frames.ts';
 import { oldestOfBusiestAddress } from './handshake/oldest-of-busiest-address.ts';
@@ -37,12 +37,15 @@ export class Inbound {
 
   /** Rejects if the address cannot be bound. */
   async listen(): Promise<void> {
-    const { tls } = this.#context;
+    const { tls, onRejectedEarly } = this.#context;
     const accept = (socket: Socket): void => this.#accept(socket);
-    // If TLS is configured, `tls.port` detects whether a client starts with TLS, and calls `onSecure` or `onPlain`.
-    const server = createServer(SOCKET_OPTIONS, (socket) => (tls ? tls.port.accept(socket) : accept(socket)));
+    const server = createServer(SOCKET_OPTIONS, (socket) => tls.port.accept(socket));
     this.#server = server;
-    tls?.port.start({ onSecure: accept, onPlain: accept });
+    tls.port.start({
+      onSecure: accept,
+      onPlain: accept,
+      onDropped: (remote, fault) => onRejectedEarly(remote, fault, this.#reasonFor(fault)),
+    });
     const { host, port } = this.#context.listen;
     await once(server.listen(port, host), 'listening');
     server.on('error', ({ code, name }: NodeJS.ErrnoException) =>
@@ -57,7 +60,7 @@ export class Inbound {
   async stop(): Promise<void> {
     const server = this.#server;
     const serverClosed = server?.listening ? new Promise((done) => server.close(done)) : undefined;
-    this.#context.tls?.port.closePendingHandshakes();
+    this.#context.tls.port.closePendingHandshakes();
     await serverClosed;
   }
 
@@ -66,7 +69,7 @@ export class Inbound {
     const connection = new PeerConnection(
       socket,
       remote,
-      listenerHandshake(this.#context.newHandshakeInfo(socket instanceof TLSSocket)),
+      listenerHandshake(this.#context.newHandshakeInfo(encryptionOf(socket))),
       this.#context.connectionDependencies,
     );
     this.#context.openConnections.add(connection);
@@ -75,10 +78,16 @@ export class Inbound {
     const { unauthenticatedMax } = this.#context.limits;
     if (this.#unauthenticated.size <= unauthenticatedMax) return;
     // Closes the oldest connection of the remote address that has the most. `crowded` is the reason in the metrics.
-    oldestOfBusiestAddress(this.#unauthenticated)?.close(
-      `more than ${unauthenticatedMax} connections are waiting to authenticate`,
-      'crowded',
-    );
+    oldestOfBusiestAddress(this.#unauthenticated)?.close(this.#reasonFor('crowded'), 'crowded');
+  }
+
+  #reasonFor(fault: 'timeout' | 'crowded' | 'secret'): string {
+    const { handshakeMs, unauthenticatedMax } = this.#context.limits;
+    return {
+      timeout: `the peer did not authenticate within ${handshakeMs} ms`,
+      crowded: `more than ${unauthenticatedMax} connections are waiting to authenticate`,
+      secret: OTHER_SECRET,
+    }[fault];
   }
 
   /**
@@ -107,8 +116,10 @@ export class Inbound {
     else
       existingMain.checkLiveness((isAlive) => {
         if (connection.isClosed) return;
-        // The `false` (no TLS) has no effect: a rejection uses only the protocol version of the handshake info.
-        if (isAlive) decide(duplicateNameRejection(this.#context.newHandshakeInfo(false), peer, existingMain.remote));
+        if (isAlive)
+          decide(
+            duplicateNameRejection(this.#context.newHandshakeInfo(connection.encryption), peer, existingMain.remote),
+          );
         else {
           existingMain.close('the peer has connected again');
           this.admit(connection, peer, decide);

@@ -14,7 +14,7 @@ const REJECTIONS = [
   'wrong-node', // The address leads to another node than expected.
   'wrong-direction', // Of two nodes, only the one with the smaller name may connect.
   'second-node', // Another node with the same name is connected.
-  'tls', // The TLS handshake failed, or only one side uses TLS.
+  'tls', // The TLS handshake failed, or only one side has certificates.
   'timeout', // The connection was not authenticated in time.
   'crowded', // Too many connections were waiting to authenticate.
   'stalled', // The peer stopped reading.
@@ -47,6 +47,7 @@ export function emptyMetrics() {
     reconnects: 0,
     // Messages that `send` rejected because the peer was down, or too much was queued for it.
     sendsRejected: 0,
+    tlsFailures: 0,
     rejected: Object.fromEntries(REJECTIONS.map((reason) => [reason, 0])) as Record<PeerFault, number>,
   };
 }
@@ -74,6 +75,11 @@ const COUNTERS: Readonly<Record<CounterName, readonly [gauge: string, counter: s
     'peer_sends_refused',
     'peer_refused_messages_total',
     'Messages not sent because the node was down, or because its send queue was full',
+  ],
+  tlsFailures: [
+    'peer_tls_failures',
+    'peer_failed_tls_handshakes_total',
+    'TLS handshakes that failed, of nodes that connected to this one',
   ],
 };
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { stub } from '../../node/store/context.testing.ts';
 import type { TransportNode } from '../../ports/transport.ts';
 import { systemClock } from '../system/system-clock.ts';
-import type { PeerTls } from '../tls/peer-tls.ts';
+import type { Encryption } from '../tls/peer-tls.ts';
 import { Connector, type DialAttempt } from './connector.ts';
 import type { Dialer } from './dialer.ts';
 import { TCP_LIMITS } from './limits.ts';
@@ -23,7 +23,10 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers().restoreAllMocks());
 
 /** No socket is ever connected: `dials` counts the regular attempts, and `attempts` lists the additional ones. */
-function dialing(peer: NodeName, { mode, isListening = true }: { mode?: PeerTls['mode']; isListening?: boolean } = {}) {
+function dialing(
+  peer: NodeName,
+  { first = 'none', isListening = true }: { first?: Encryption; isListening?: boolean } = {},
+) {
   const dials = vi.spyOn(Socket.prototype, 'connect').mockReturnThis();
   const tlsDials = vi.fn(() => new Socket() as TLSSocket);
   const attempts: DialAttempt[] = [];
@@ -41,12 +44,19 @@ function dialing(peer: NodeName, { mode, isListening = true }: { mode?: PeerTls[
     clock: systemClock,
     random: { id: () => 'own', uint32: () => 0 },
     log: { error },
-    tls: mode && { mode, connect: tlsDials },
+    tls: { connect: tlsDials },
+    firstEncryption: () => first,
     limits: LIMITS,
     connectionDependencies: { clock: systemClock, limits: LIMITS, owner: { onClosed, onAuthenticated } },
     relayPolicy: { relaysTo: () => [A] },
     isStopping,
-    newHandshakeInfo: () => ({ cluster: 'test', node: B, nonce: 'n', versions: { oldest: 1, newest: 1 } }),
+    newHandshakeInfo: (encryption: Encryption) => ({
+      encryption,
+      cluster: 'test',
+      node: B,
+      nonce: 'n',
+      versions: { oldest: 1, newest: 1 },
+    }),
   });
   const outbound = new Outbound({ ...context, liveLinks, openConnections: new Set() }, onRejected);
   outbound.connectTo([at(peer)]);
@@ -117,12 +127,12 @@ describe('dialing', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  it('uses TLS from the start only if it is required', () => {
-    expect(dialing(C, { mode: 'require' }).tlsDials).toHaveBeenCalledOnce();
-    const { outbound, dialer, tlsDials } = dialing(C, { mode: 'accept' });
-    outbound.dialWithTls(stub<PeerConnection>({}));
+  it('uses TLS from the start, or once the peer has offered it', () => {
+    expect(dialing(C, { first: 'secret' }).tlsDials).toHaveBeenCalledOnce();
+    const { outbound, dialer, tlsDials } = dialing(C);
+    outbound.dialWithTls(stub<PeerConnection>({}), 'secret');
     expect(tlsDials).not.toHaveBeenCalled();
-    outbound.dialWithTls(dialer.connection as PeerConnection);
+    outbound.dialWithTls(dialer.connection as PeerConnection, 'secret');
     expect(tlsDials).toHaveBeenCalledOnce();
   });
 });

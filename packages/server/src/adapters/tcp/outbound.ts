@@ -1,5 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { ConnectionRejection, TransportNode } from '../../ports/transport.ts';
+import type { Encryption } from '../tls/peer-tls.ts';
 import { splitAddress } from './address.ts';
 import { Connector, type DialTarget, dial } from './connector.ts';
 import { Dialer, haveSameAddresses, isSameAddress, type TcpPeer, toConnectionRejection } from './dialer.ts';
@@ -45,7 +46,7 @@ export class Outbound {
     this.#processId = context.random.id(PROCESS_ID_CHARS);
     this.#connector = new Connector(
       context.connectionDependencies,
-      (isSecure) => context.newHandshakeInfo(isSecure),
+      (encryption) => context.newHandshakeInfo(encryption),
       context.tls,
     );
     this.#failover = new RouteFailover({
@@ -174,7 +175,7 @@ export class Outbound {
     this.#startDialing(dialer);
   }
 
-  #dial(dialer: Dialer): void {
+  #dial(dialer: Dialer, encryption = this.#context.firstEncryption()): void {
     if (
       this.#context.isStopping() ||
       this.#context.liveLinks.has(dialer.node) ||
@@ -186,30 +187,26 @@ export class Outbound {
       dialer.cancelRetry = this.#context.clock.timer(this.#context.limits.backoffMinMs, () => this.#dial(dialer));
       return;
     }
-    const { tls } = this.#context;
-    const usesTls = tls !== undefined && (tls.mode === 'require' || dialer.offersTls);
-    dialer.offersTls = false;
-    const handshake = dialerHandshake(this.#context.newHandshakeInfo(usesTls), dialer.node, {
+    const handshake = dialerHandshake(this.#context.newHandshakeInfo(encryption), dialer.node, {
       purpose: this.#nextMainPurpose(undefined),
     });
     dialer.connection = dial(
       dialer.addresses[0] as TcpPeer,
       handshake,
       this.#context.connectionDependencies,
-      usesTls ? tls : undefined,
+      this.#context.tls,
     );
     dialer.authenticatedAtMs = undefined;
     this.#context.openConnections.add(dialer.connection);
   }
 
-  /** Reconnects immediately with TLS, because the peer supports it. */
-  dialWithTls(connection: PeerConnection): void {
+  /** Reconnects immediately with `encryption`. Later attempts start afresh, because the peer may restart with less. */
+  dialWithTls(connection: PeerConnection, encryption: Encryption): void {
     const dialer = this.dialerOf(connection);
     if (!dialer) return;
     dialer.connection = undefined;
-    dialer.offersTls = true;
     connection.close('the connection is being replaced by a TLS connection');
-    this.#dial(dialer);
+    this.#dial(dialer, encryption);
   }
 
   /**
@@ -227,7 +224,8 @@ export class Outbound {
   /** The target for an additional connection to the node. `undefined` if the node has left the layout. */
   dialTargetFor(node: NodeName): DialTarget | undefined {
     const address = this.#dialers.get(node)?.addresses[0];
-    return address && { address, usesTls: this.#context.liveLinks.get(node)?.main.isSecure ?? false };
+    const encryption = this.#context.liveLinks.get(node)?.main.encryption ?? this.#context.firstEncryption();
+    return address && { address, encryption };
   }
 
   /**

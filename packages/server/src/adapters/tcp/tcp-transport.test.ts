@@ -35,7 +35,7 @@ describe('the tcp transport', () => {
         from: 'a',
         to: 'b',
         nonce: 'n'.repeat(NONCE_CHARS),
-        offersTls: false,
+        hasCertificates: false,
         ...change,
       }),
     );
@@ -139,8 +139,8 @@ describe('the tcp transport', () => {
       const a = await start(A, { secret: 'guessed' });
       const b = await start(B);
       await until(() => a.log.warnings().length > 0 && b.log.warnings().length > 0);
-      expect(b.log.warnings()[0]).toMatch(/"a" does not know the cluster's secret/);
-      expect(a.log.warnings()[0]).toMatch(/this node does not know its secret/);
+      expect(b.log.warnings()[0]).toMatch(/it has another secret/);
+      expect(a.log.warnings()[0]).toMatch(/it has another secret/);
       await pause(300);
       expect([a.log.warnings().length, b.log.warnings().length]).toEqual([1, 1]);
       expect(a.listener.events.concat(b.listener.events)).toEqual([]);
@@ -222,6 +222,7 @@ describe('the tcp transport', () => {
     const knock = (localAddress: string): Socket => {
       const socket = connect({ host: '127.0.0.1', port: portOf(B), localAddress });
       socket.on('error', () => {});
+      socket.write(Uint8Array.of(0));
       transports.cleanups.push(() => socket.destroy());
       return socket;
     };
@@ -639,7 +640,7 @@ describe('the tcp transport', () => {
 
     it('rejects a node that has left while it connected', async () => {
       const b = await start(B);
-      const step = await lastStep(stranger(B), VERSIONS, () => b.transport.setNodes([at(B)]));
+      const step = await lastStep(transports.stranger(B, 'secret'), VERSIONS, () => b.transport.setNodes([at(B)]));
       expect(step).toMatchObject({ kind: 'failed', reason: 'unknown-node' });
       expect(b.listener.events).toEqual([]);
     });
@@ -676,8 +677,8 @@ describe('the tcp transport', () => {
     const [sent, got] = [a.transport.metrics(), b.transport.metrics()];
     expect(sent.framesOut).toBe(100);
     expect(got.bytesIn).toBe(sent.bytesOut);
-    // Each of the two connections begins with a hello and a proof.
-    expect(got.framesIn).toBe(sent.framesOut + 4);
+    // Each of the two connections begins with a hello and a proof, after a hello that has found out about TLS.
+    expect(got.framesIn).toBe(sent.framesOut + 5);
     expect(sent.sendsRejected).toBe(1);
   });
 });

@@ -7,10 +7,11 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Lane, SpokenVersions, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
-import type { PeerTls } from '../tls/peer-tls.ts';
+import { type Encryption, type PeerCertificates, PeerTls } from '../tls/peer-tls.ts';
 import type { Address } from './address.ts';
 import type { TcpPeer } from './dialer.ts';
 import { askVersions } from './handshake/ask-versions.ts';
+import { firstEncryption } from './handshake/encryption.ts';
 import type { LocalHandshakeInfo } from './handshake/handshake.ts';
 import { checkName, NONCE_CHARS } from './handshake/handshake-frames.ts';
 import { withoutPort } from './handshake/oldest-of-busiest-address.ts';
@@ -46,8 +47,8 @@ export interface TcpOptions {
   readonly regionOf?: (node: NodeName) => RegionName | undefined;
   /** The regions whose nodes may relay connections for other nodes. Default: all. */
   readonly relayRegions?: readonly string[] | undefined;
-  /** If unset, this node neither offers nor uses TLS. */
-  readonly tls?: PeerTls | undefined;
+  /** If unset, this node uses TLS only with the secret. */
+  readonly certificates?: PeerCertificates | undefined;
 }
 
 export interface TcpTransport extends Transport {
@@ -57,7 +58,7 @@ export interface TcpTransport extends Transport {
 
 /**
  * Sends messages over TCP, in msgpack frames. Both ends prove that they know the cluster secret (`handshake.ts`).
- * Without TLS, messages are neither encrypted nor signed, so an untrusted network needs a tunnel.
+ * Connections use TLS, except to a node of the previous release that has no certificates (`encryption.ts`).
  *
  * The *link* between two nodes has a main connection and a bulk data connection, both dialed by the node with the
  * smaller name. If the direct route fails, a third node may *relay* them, by forwarding their bytes.
@@ -78,6 +79,7 @@ class TcpNode implements TcpTransport {
   /** The handshake keys, derived from `secret` and `otherSecrets`. */
   readonly #key: Uint8Array;
   readonly #otherKeys: readonly Uint8Array[];
+  readonly #tls: PeerTls;
   readonly #metrics = emptyMetrics();
   readonly #connectionDependencies: ConnectionDependencies;
   readonly #limitedLog: RateLimitedLog;
@@ -100,6 +102,13 @@ class TcpNode implements TcpTransport {
     this.#limits = { ...TCP_LIMITS, ...options.limits };
     this.#key = deriveKey(options.secret, 'peer handshake');
     this.#otherKeys = (options.otherSecrets ?? []).map((secret) => deriveKey(secret, 'peer handshake'));
+    this.#tls = new PeerTls({
+      secrets: [options.secret, ...(options.otherSecrets ?? [])],
+      certificates: options.certificates,
+      limits: this.#limits,
+      clock: options.clock,
+      log: options.log,
+    });
     this.#limitedLog = new RateLimitedLog(options.log, options.clock);
     this.#connectionDependencies = {
       clock: options.clock,
@@ -110,7 +119,7 @@ class TcpNode implements TcpTransport {
         decideAdmission: (connection, peer, decide) => this.#inbound.admit(connection, peer, decide),
         onAuthenticated: (connection, peer, version) => this.#onAuthenticated(connection, peer, version),
         onRelay: (connection, socket) => this.#relay(connection, socket),
-        onTlsNeeded: (connection) => this.#outbound.dialWithTls(connection),
+        onTlsNeeded: (connection, encryption) => this.#outbound.dialWithTls(connection, encryption),
         onPartialMessage: (connection) => this.#handlerOf(connection)?.onPartialMessage?.(connection.peer as NodeName),
         onMessage: (connection, message) =>
           this.#handlerOf(connection)?.onMessage(connection.peer as NodeName, message),
@@ -126,7 +135,7 @@ class TcpNode implements TcpTransport {
   }
 
   #newContext(): TransportContext {
-    const { node, listen, clock, random, log, tls, relayRegions } = this.#options;
+    const { node, listen, clock, random, log, relayRegions } = this.#options;
     const shared = { node, clock, limits: this.#limits, liveLinks: this.#liveLinks };
     const relayPolicy = new RelayPolicy({
       ...shared,
@@ -140,12 +149,17 @@ class TcpNode implements TcpTransport {
       listen,
       random,
       log,
-      tls,
+      tls: this.#tls,
       relayPolicy,
       connectionDependencies: this.#connectionDependencies,
       openConnections: this.#openConnections,
       isStopping: () => this.#isStopping,
-      newHandshakeInfo: (isSecure) => this.#newHandshakeInfo(isSecure),
+      newHandshakeInfo: (encryption) => this.#newHandshakeInfo(encryption),
+      firstEncryption: () => firstEncryption({ versions: this.#versions, certificateMode: this.#tls.certificateMode }),
+      onRejectedEarly: (remote, fault, reason) => {
+        this.#metrics.rejected[fault]++;
+        this.#logRejection(remote, fault, reason);
+      },
     };
   }
 
@@ -223,14 +237,14 @@ class TcpNode implements TcpTransport {
   }
 
   async askVersions(): Promise<ReadonlyMap<NodeName, SpokenVersions>> {
-    const tls = this.#options.tls?.mode === 'require' ? this.#options.tls : undefined;
+    const encryption = this.#tls.certificateMode === 'require' ? 'certificates' : 'none';
     const versionsByNode = new Map<NodeName, SpokenVersions>();
     const ask = async (address: TcpPeer): Promise<void> => {
       const versions = await askVersions(
         address,
-        this.#newHandshakeInfo(tls !== undefined),
+        this.#newHandshakeInfo(encryption),
         this.#connectionDependencies,
-        tls,
+        this.#tls,
       );
       if (versions) versionsByNode.set(address.node, versions);
     };
@@ -243,14 +257,19 @@ class TcpNode implements TcpTransport {
   }
 
   metrics(): TcpMetrics {
-    return { ...this.#metrics, rejected: { ...this.#metrics.rejected } };
+    return { ...this.#metrics, tlsFailures: this.#tls.port.failures, rejected: { ...this.#metrics.rejected } };
+  }
+
+  get #versions(): SpokenVersions {
+    return { oldest: this.#oldestVersion, newest: this.newestVersion };
   }
 
   /** This node's side of a new handshake. */
-  #newHandshakeInfo(isSecure: boolean): LocalHandshakeInfo {
+  #newHandshakeInfo(encryption: Encryption): LocalHandshakeInfo {
     return {
-      tls: isSecure ? 'used' : (this.#options.tls?.mode ?? 'off'),
-      versions: { oldest: this.#oldestVersion, newest: this.newestVersion },
+      encryption,
+      certificateMode: this.#tls.certificateMode,
+      versions: this.#versions,
       cluster: this.#options.cluster,
       node: this.#options.node,
       key: this.#key,
@@ -317,6 +336,15 @@ class TcpNode implements TcpTransport {
     );
   }
 
+  /** `peer` is known only if this node has dialed. */
+  #logRejection(remote: string, rejection: PeerFault, reason: string, peer?: NodeName): void {
+    this.#limitedLog.warn(
+      `${rejection} ${peer ?? withoutPort(remote)}`,
+      { event: 'peer.connection_rejected', rejection, remote, ...(peer && { peer }) },
+      `a peer connection was rejected: ${reason}`,
+    );
+  }
+
   /**
    * Counts and logs a closed connection, schedules the redial, and reports the peer as down if it was up. `peerFault`
    * is a code for what the peer did wrong, if anything.
@@ -352,12 +380,7 @@ class TcpNode implements TcpTransport {
         this.#options.log.warn({ event: 'peer.dropped', ...fields }, `peer is down: ${reason}; waiting to reconnect`);
       else this.#options.log.info({ event: 'peer.down', ...fields }, `peer is down: ${reason}`);
     } else if (rejection) {
-      const peerOrAddress = dialer?.node ?? withoutPort(remote);
-      this.#limitedLog.warn(
-        `${rejection} ${peerOrAddress}`,
-        { event: 'peer.connection_rejected', rejection, remote, ...(dialer ? { peer: dialer.node } : {}) },
-        `a peer connection was rejected: ${reason}`,
-      );
+      this.#logRejection(remote, rejection, reason, dialer?.node);
     } else if (dialer && !isExpectedClose && !dialer.loggedReasons.has(reason) && !this.#isStopping) {
       dialer.loggedReasons.add(reason);
       this.#options.log.info(

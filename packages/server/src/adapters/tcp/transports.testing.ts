@@ -1,12 +1,14 @@
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { expect } from 'vitest';
 import { Listener, realTime } from '../../../../../test/conformance/transport.ts';
-import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
+import { KeptLog, SECRET, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import type { SpokenVersions, TransportHandler } from '../../ports/transport.ts';
 import { deriveKey } from '../system/derive-key.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { secretClientOptions } from '../tls/secret-tls.ts';
 import { dialerHandshake, type HandshakeStep } from './handshake/handshake.ts';
 import { NONCE_CHARS } from './handshake/handshake-frames.ts';
 import { firstConnection } from './handshake/intents.testing.ts';
@@ -25,11 +27,14 @@ export function framed(payload: Uint8Array): Buffer {
 /** A socket that sends whatever a test wants. */
 export class Stranger {
   readonly socket: Socket;
+  readonly encryption: 'none' | 'secret';
   #chunks: Buffer[] = [];
   isClosed = false;
 
-  constructor(port: number) {
-    this.socket = connect({ host: '127.0.0.1', port });
+  constructor(port: number, encryption: 'none' | 'secret' = 'none') {
+    const address = { host: '127.0.0.1', port };
+    this.encryption = encryption;
+    this.socket = encryption === 'none' ? connect(address) : connectTls({ ...address, ...secretClientOptions(SECRET) });
     this.socket.on('data', (chunk: Buffer) => {
       this.#chunks.push(chunk);
     });
@@ -64,9 +69,10 @@ export async function lastStep(
       versions,
       cluster: 'test',
       node: A,
-      key: deriveKey('a secret that all nodes share', 'peer handshake'),
+      key: deriveKey(SECRET, 'peer handshake'),
       nonce: systemRandom.id(NONCE_CHARS),
-      tls: 'off' as const,
+      certificateMode: 'off',
+      encryption: stranger.encryption,
       isKnownPeer: () => true,
     },
     B,
@@ -82,7 +88,7 @@ export async function lastStep(
 
 /** Completes the handshake at `port` as node `a`, for a connection to `b`. */
 async function proved(port: number, versions: SpokenVersions = VERSIONS): Promise<Stranger> {
-  const stranger = new Stranger(port);
+  const stranger = new Stranger(port, versions.newest < PROTOCOL_VERSION ? 'none' : 'secret');
   expect((await lastStep(stranger, versions)).kind).toBe('proved');
   return stranger;
 }
@@ -119,8 +125,8 @@ export class TestTransports {
     return this.network.ports.get(node) as number;
   }
 
-  stranger(node: NodeName): Stranger {
-    return this.#kept(new Stranger(this.portOf(node)));
+  stranger(node: NodeName, encryption?: Stranger['encryption']): Stranger {
+    return this.#kept(new Stranger(this.portOf(node), encryption));
   }
 
   async provedStranger(versions = VERSIONS): Promise<Stranger> {

@@ -23,11 +23,11 @@ export function certificateMetrics(files: CertificateFiles): {
   return { metrics: [filesInUse], labeledMetrics: [expiry] };
 }
 
-export function tlsPortMetrics(name: 'http' | 'peer', port: TlsPort): AdapterMetric {
+export function httpTlsMetric(port: TlsPort): AdapterMetric {
   return {
-    gauge: `${name}_tls_failures`,
-    counter: `${name}_failed_tls_handshakes_total`,
-    help: `TLS handshakes that failed, of ${name === 'http' ? 'HTTP clients' : 'nodes that connected to this one'}`,
+    gauge: 'http_tls_failures',
+    counter: 'http_failed_tls_handshakes_total',
+    help: 'TLS handshakes that failed, of HTTP clients',
     read: () => port.failures,
   };
 }

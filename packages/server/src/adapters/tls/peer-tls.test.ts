@@ -2,15 +2,17 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from '
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createServer } from 'node:tls';
+import { connect, createServer } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PONG } from '@meridian/core/protocol/messages';
-import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { KeptLog, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
+import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { KeptLog, SECRET, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority, type Certificate } from '../../../../../test/support/certificates.ts';
+import { systemClock } from '../system/system-clock.ts';
+import { TCP_LIMITS } from '../tcp/limits.ts';
 import type { TcpTransport } from '../tcp/tcp-transport.ts';
-import { openPeerTls } from './peer-tls.testing.ts';
-import type { PeerTls } from './peer-tls.ts';
+import { openPeerCertificates } from './peer-tls.testing.ts';
+import { type PeerCertificates, PeerTls } from './peer-tls.ts';
 
 const A = 'a' as NodeName;
 const B = 'b' as NodeName;
@@ -35,22 +37,30 @@ function filesOf({ certificate = forBoth, ca = authority.rootCertificate }: Show
   return paths;
 }
 
-function tlsOf(mode: PeerTls['mode'], log: KeptLog, paths = filesOf(), isForPeers = true): PeerTls {
-  const tls = openPeerTls(mode, { paths, log, isForPeers });
+function tlsOf(mode: PeerCertificates['mode'], log: KeptLog, paths = filesOf(), isForPeers = true): PeerCertificates {
+  const tls = openPeerCertificates(mode, { paths, log, isForPeers });
   tls.files.watch();
   started.push(tls.files);
   return tls;
 }
 
-async function start(network: TcpNetwork, node: NodeName, log: KeptLog, tls?: PeerTls): Promise<TcpTransport> {
-  const transport = network.make(node, { log, tls });
+async function start(
+  network: TcpNetwork,
+  node: NodeName,
+  log: KeptLog,
+  certificates?: PeerCertificates,
+): Promise<TcpTransport> {
+  const transport = network.make(node, { log, certificates });
   started.push(transport);
   await transport.start({ onUp: () => undefined, onDown: () => undefined, onMessage: () => undefined });
   return transport;
 }
 
 /** Starts both nodes. `a` connects to `b`. */
-async function startBoth(here: (log: KeptLog) => PeerTls | undefined, there: (log: KeptLog) => PeerTls | undefined) {
+async function startBoth(
+  here: (log: KeptLog) => PeerCertificates | undefined,
+  there: (log: KeptLog) => PeerCertificates | undefined,
+) {
   const network = await TcpNetwork.open(['a', 'b']);
   const logs = { a: new KeptLog(), b: new KeptLog() };
   const b = await start(network, B, logs.b, there(logs.b));
@@ -73,35 +83,51 @@ afterEach(async () => {
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe('nodes with these settings of --peer-tls', () => {
-  const mode = (name: 'off' | PeerTls['mode']) => (log: KeptLog) => (name === 'off' ? undefined : tlsOf(name, log));
+  const mode = (name: 'off' | PeerCertificates['mode']) => (log: KeptLog) =>
+    name === 'off' ? undefined : tlsOf(name, log);
 
   it.each([
-    ['off', 'accept', false],
-    ['accept', 'off', false],
-    ['accept', 'accept', true],
-    ['accept', 'require', true],
-    ['require', 'accept', true],
-    ['require', 'require', true],
-  ] as const)('connect, %s to %s; with TLS: %s', async (here, there, hasTls) => {
-    let secure = 0;
-    const { a, b, logs } = await startBoth((log) => {
-      const tls = mode(here)(log);
-      return tls && { ...tls, connect: (...to) => tls.connect(...to).once('secureConnect', () => secure++) };
-    }, mode(there));
+    ['off', 'off', 'secret'],
+    ['off', 'accept', 'secret'],
+    ['accept', 'off', 'secret'],
+    ['accept', 'accept', 'certificates'],
+    ['accept', 'require', 'certificates'],
+    ['require', 'accept', 'certificates'],
+    ['require', 'require', 'certificates'],
+  ] as const)('connect, %s to %s, with %s', async (here, there, encryption) => {
+    const connects = vi.spyOn(PeerTls.prototype, 'connect');
+    onTestFinished(() => connects.mockRestore());
+    const { a, b, logs } = await startBoth(mode(here), mode(there));
     await isUp(a, b).toBe(true);
-    expect(secure).toBe(hasTls ? 2 : 0);
+    expect(connects.mock.calls.map(([, used]) => used)).toEqual([encryption, encryption]);
     expect([...logs.a.warnings(), ...logs.b.warnings()]).toEqual([]);
   });
 
   it.each([
-    ['off', 'require', 'it requires TLS, which is off at this node', 'does not use TLS, which this node requires'],
-    ['require', 'off', 'there is no TLS connection: ', 'it requires TLS, which is off at this node'],
+    ['off', 'require', 'it requires a certificate', 'has no certificate, which this node requires'],
+    ['require', 'off', 'Is its --peer-tls off?', 'a TLS handshake failed'],
   ] as const)('do not connect, %s to %s, and both say why', async (here, there, atDialer, atListener) => {
     const { a, b, logs } = await startBoth(mode(here), mode(there));
     await expect.poll(() => logs.a.warnings().join()).toContain(atDialer);
     await expect.poll(() => logs.b.warnings().join()).toContain(atListener);
     expect([a.isUp(B), b.isUp(A)]).toEqual([false, false]);
   });
+});
+
+it('a node that requires certificates rejects a client with neither one nor the secret, and counts that', async () => {
+  const network = await TcpNetwork.open(['b']);
+  const b = await start(network, B, new KeptLog(), tlsOf('require', new KeptLog()));
+  const options = { host: '127.0.0.1', port: network.ports.get(B) as number, rejectUnauthorized: false };
+  // A resumed session would look like one with the secret.
+  let session: Buffer | undefined;
+  for (const failures of [1, 2]) {
+    const socket = connect({ ...options, session }).on('error', () => undefined);
+    socket.on('session', (ticket) => {
+      session = ticket;
+    });
+    await new Promise((closed) => socket.resume().once('close', closed));
+    expect(b.metrics().tlsFailures).toBe(failures);
+  }
 });
 
 describe('the certificate of a node', () => {
@@ -150,7 +176,15 @@ it.each([
   const gateway = createServer(files, ({ servername }) => names.push(servername));
   await new Promise<void>((resolve) => gateway.listen(0, host, resolve));
   const { port } = gateway.address() as AddressInfo;
-  const socket = tlsOf('require', new KeptLog()).connect({ node: 'b', host, port }, IGNORED);
+  const log = new KeptLog();
+  const tls = new PeerTls({
+    secrets: [SECRET],
+    certificates: tlsOf('require', log),
+    limits: TCP_LIMITS,
+    clock: systemClock,
+    log,
+  });
+  const socket = tls.connect({ node: 'b', host, port }, 'certificates', IGNORED);
   await expect.poll(() => names).toEqual([asked]);
   socket.destroy();
   gateway.close();

@@ -1,5 +1,6 @@
+import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { createServer, type SecureContextOptions, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
 import type { ClientCertificate, ClientCertificates } from '../../ports/client-certificates.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -9,10 +10,13 @@ import type { CertificateFiles } from './certificate-files.ts';
 import { clientCertificate } from './client-certificate.ts';
 
 export interface TlsPortOptions {
-  readonly files: CertificateFiles;
+  /** Without them, only clients with a pre-shared key can use TLS. */
+  readonly files: CertificateFiles | undefined;
+  /** Finds a client's pre-shared key. Neither side of such a connection presents a certificate. */
+  readonly pskCallback?: TlsOptions['pskCallback'];
   /** Whether clients without TLS are served, too. */
   readonly allowsPlain: boolean;
-  /** Whether clients are asked for a certificate that chains to the CA file, and whether one is required. */
+  /** Whether clients are asked for a certificate that chains to the CA file, and whether those without a pre-shared key need one. */
   readonly clientCertificates: 'ignored' | 'optional' | 'required';
   /** The time limit for a connection to finish its TLS handshake. */
   readonly handshakeMs: number;
@@ -29,6 +33,8 @@ export interface TlsPortHandlers {
   onSecure(socket: TLSSocket): void;
   /** A client has connected without TLS. Its first bytes are still unread. */
   onPlain(socket: Socket): void;
+  /** A client was disconnected before either of those. `secret`: its pre-shared key is wrong, which the port does not log. */
+  onDropped?(remote: string, cause: 'timeout' | 'crowded' | 'secret'): void;
 }
 
 /** The first byte of every TLS connection: the type of a handshake record (RFC 8446, 5.1). No HTTP request starts with it. */
@@ -56,20 +62,34 @@ export class TlsPort implements ClientCertificates {
   failures = 0;
 
   constructor(options: TlsPortOptions) {
-    const { files, clientCertificates, handshakeMs, protocols, log, clock } = options;
+    const { files, pskCallback, clientCertificates, handshakeMs, protocols, log, clock } = options;
     this.#options = options;
     this.#log = new RateLimitedLog(log, clock);
+    const contextOptions = (): SecureContextOptions => ({
+      // An empty `ca` saves loading the public CAs.
+      ...(files?.current.options ?? { minVersion: 'TLSv1.3', ca: [] }),
+      // Without tickets no session can be resumed, so `isSessionReused` means that the client has a pre-shared key.
+      ...(pskCallback && { secureOptions: constants.SSL_OP_NO_TICKET }),
+    });
     this.#server = createServer({
-      ...files.current.options,
+      ...contextOptions(),
+      ...(pskCallback && { pskCallback }),
       requestCert: clientCertificates !== 'ignored',
-      rejectUnauthorized: clientCertificates === 'required',
+      // Checked below, because Node.js would also reject the clients with a pre-shared key.
+      rejectUnauthorized: false,
       handshakeTimeout: handshakeMs,
       ...(protocols.length > 0 ? { ALPNProtocols: [...protocols] } : {}),
     });
     // Sessions established with the old certificates cannot be resumed, because a new context has new ticket keys.
-    files.onChange(() => this.#server.setSecureContext(files.current.options));
+    files?.onChange(() => this.#server.setSecureContext(contextOptions()));
     this.#server.on('secureConnection', (socket) => {
       this.#finish(remoteOf(socket));
+      const hasKey = pskCallback !== undefined && socket.isSessionReused();
+      if (clientCertificates === 'required' && !socket.authorized && !hasKey) {
+        this.#fail(new Error('no certificate'), socket);
+        socket.destroy();
+        return;
+      }
       if (clientCertificates === 'optional') this.#keepCertificate(socket);
       this.#handlers?.onSecure(socket);
     });
@@ -88,7 +108,8 @@ export class TlsPort implements ClientCertificates {
   /** Handles a new connection: starts its TLS handshake, or passes it to `onPlain`. */
   accept(socket: Socket): void {
     const remote = remoteOf(socket);
-    const handshake = { remote, socket, timer: setTimeout(() => socket.destroy(), this.#options.handshakeMs) };
+    const timer = setTimeout(() => this.#drop(handshake, 'timeout'), this.#options.handshakeMs);
+    const handshake: PendingHandshake = { remote, socket, timer };
     this.#pendingHandshakes.set(remote, handshake);
     socket.on('error', ignore);
     socket.once('close', () => {
@@ -108,7 +129,13 @@ export class TlsPort implements ClientCertificates {
       }
     });
     if (this.#pendingHandshakes.size > this.#options.pendingHandshakesMax)
-      oldestOfBusiestAddress(this.#pendingHandshakes.values())?.socket.destroy();
+      this.#drop(oldestOfBusiestAddress(this.#pendingHandshakes.values()) ?? handshake, 'crowded');
+  }
+
+  #drop({ remote, socket }: PendingHandshake, cause: 'timeout' | 'crowded'): void {
+    this.#finish(remote);
+    socket.destroy();
+    this.#handlers?.onDropped?.(remote, cause);
   }
 
   certificateOf(connection: object): ClientCertificate | undefined {
@@ -139,10 +166,16 @@ export class TlsPort implements ClientCertificates {
   }
 
   #fail(error: NodeJS.ErrnoException, socket: TLSSocket): void {
+    // A client rejects a certificate by hanging up. Without certificates, that means nothing.
+    if (!this.#options.files && error.code === 'ECONNRESET') return;
     this.failures++;
     // At this point the TLS socket no longer has the client's address, but the underlying socket does.
     // `_parent` is undocumented in Node.js.
     const remote = remoteOf((socket as { readonly _parent?: Socket })._parent ?? socket);
+    if (error.code === 'ERR_SSL_BINDER_DOES_NOT_VERIFY' && this.#handlers?.onDropped) {
+      this.#handlers.onDropped(remote, 'secret');
+      return;
+    }
     const reason = String(socket.authorizationError ?? error.code ?? error.message);
     this.#log.warn(
       `${reason} ${withoutPort(remote)}`,

@@ -106,7 +106,6 @@ it.each<[string, Change]>([
   ['nodes: wrong', { health: { problems: ['its disk is full'] } }],
   ['nodes: advice', { health: { upgrade: { isFinished: false, waitingFor: [] } } }],
   ['links: wrong', { health: { peers: [{ node: 'us-2', reachable: false }] } }],
-  ['links: advice', { health: { hasUnencryptedLinks: true } }],
   ['files: wrong', { machine: { files: { ...FILES, settings: 'x' } } }],
   ['files: wrong', { machine: { files: { ...FILES, secret: 'x' } } }],
   ['files: advice', { machine: { files: { ...FILES, layout: 'x' } } }],

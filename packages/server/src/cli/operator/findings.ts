@@ -83,8 +83,8 @@ function metricByNode(nodes: readonly ExaminedNode[], read: (node: ExaminedNode)
 function nodeFindings(examination: Examination): readonly CheckResult[] {
   const { nodes, health, nowMs } = examination;
   const unresponsive = nodes.filter(({ failure }) => failure !== undefined);
-  // Unencrypted links, expiring tokens and databases have checks of their own.
-  const status = { ...examination, health: { ...health, hasUnencryptedLinks: false, endingTokens: [] } };
+  // Expiring tokens and databases have checks of their own.
+  const status = { ...examination, health: { ...health, endingTokens: [] } };
   const databaseWarnings = warningLines(examination.regions);
   const concerns = concernsOf(status, nowMs).filter(({ text }) => !databaseWarnings.includes(text));
   const concernFindings = concerns.map(({ severity, text }) =>
@@ -119,17 +119,12 @@ function linkFindings({ nodes }: Examination): readonly CheckResult[] {
           'Open the peer ports between their machines, and check that the nodes have the same cluster secret.',
         );
   });
-  const plain = nodes.filter(({ health }) => health?.hasUnencryptedLinks);
-  const unencrypted = advice(
-    `${namesOf(plain)} may send data unencrypted`,
-    'Start all nodes with --peer-tls require, unless the network encrypts it.',
-  );
   const slowestMs = Math.max(0, ...nodes.flatMap(({ health }) => health?.peers.map(({ rttMs }) => rttMs ?? 0) ?? []));
   const okText =
     nodes.length === 1
       ? 'a single node has no peer links'
       : `${responding.size === nodes.length ? 'all peer links' : 'the links between the responding nodes'} are up, the longest round trip is ${durationText(Math.round(slowestMs))}`;
-  return problemsOrOk([...broken, ...(plain.length > 0 ? [unencrypted] : [])], okText);
+  return problemsOrOk(broken, okText);
 }
 
 function clockFindings({ nodes }: Examination): readonly CheckResult[] {

@@ -10,14 +10,14 @@ import { type LocalHandshakeInfo, versionQueryHandshake } from './handshake.ts';
 const RESPONSE_MS_MAX = 2_000;
 
 /**
- * Asks the node at an address which protocol versions it supports, over a connection that is closed after the response. Pass
- * `tls` if TLS is required. Resolves with `undefined` if no node of this cluster responds in time.
+ * Asks the node at an address which protocol versions it supports, over a connection that is closed after the response.
+ * Resolves with `undefined` if no node of this cluster responds in time.
  */
 export function askVersions(
   address: TcpPeer,
   self: LocalHandshakeInfo,
   { clock, limits }: Pick<ConnectionDependencies, 'clock' | 'limits'>,
-  tls: PeerTls | undefined,
+  tls: PeerTls,
 ): Promise<SpokenVersions | undefined> {
   return new Promise((resolve) => {
     const ignoreEvent = (): void => {};

@@ -25,7 +25,7 @@ export const REJECTION_CODES = {
   'unknown-node': 4, // The dialer is not in the listener's layout.
   'wrong-node': 5, // The dialer wants another node than the listener.
   'wrong-direction': 6, // Of two nodes, only the one with the smaller name may connect.
-  tls: 7, // The listener requires TLS, but the connection does not use it.
+  tls: 7, // The connection has weaker encryption than the listener requires.
   'second-node': 8, // Another node with the dialer's name is connected.
 } as const;
 export type RejectionReason = keyof typeof REJECTION_CODES;
@@ -37,8 +37,8 @@ export interface Hello {
   readonly from: string;
   readonly to: string;
   readonly nonce: string;
-  /** Whether the sender can use TLS. */
-  readonly offersTls: boolean;
+  /** Whether the sender has certificates for TLS with its peers. */
+  readonly hasCertificates: boolean;
 }
 
 const PURPOSES = ['main', 'bulk', 'relay', 'probe'] as const;
@@ -89,14 +89,14 @@ function startFrame(kind: number): ByteWriter {
  * A hello has the sender's oldest protocol version as a field, and its newest appended to the nonce, as in
  * `<nonce>~012`. The proofs cover both versions, so a man in the middle cannot force a downgrade.
  */
-export function encodeHello({ versions, cluster, from, to, nonce, offersTls }: Hello): Uint8Array {
+export function encodeHello({ versions, cluster, from, to, nonce, hasCertificates }: Hello): Uint8Array {
   const writer = startFrame(HELLO);
   writer.varint(versions.oldest);
   writer.shortText(cluster);
   writer.shortText(from);
   writer.shortText(to);
   writer.shortText(
-    `${nonce}${offersTls ? TLS_SEPARATOR : NEWEST_SEPARATOR}${String(versions.newest).padStart(NEWEST_DIGITS, '0')}`,
+    `${nonce}${hasCertificates ? CERTIFICATES_SEPARATOR : NEWEST_SEPARATOR}${String(versions.newest).padStart(NEWEST_DIGITS, '0')}`,
   );
   return writer.take();
 }
@@ -109,8 +109,8 @@ export function checkName(name: string): void {
 
 /** Separates the nonce from the newest version. No nonce contains it. */
 const NEWEST_SEPARATOR = '~';
-/** Replaces `NEWEST_SEPARATOR` if the sender can use TLS. */
-const TLS_SEPARATOR = '+';
+/** Replaces `NEWEST_SEPARATOR` if the sender has certificates. */
+const CERTIFICATES_SEPARATOR = '+';
 const NEWEST_DIGITS = 3;
 const NONCE_FIELD = /^([0-9A-Za-z]{39})([~+])(\d{3})$/;
 
@@ -174,8 +174,8 @@ function decodeBody(reader: ByteReader, ownVersions: SpokenVersions): HandshakeF
       if (nonce === undefined) return undefined;
       const versions = { oldest, newest: Number(newest) };
       if (versions.newest < ownVersions.oldest) return { kind: 'foreign-hello', version: versions.newest };
-      const offersTls = separator === TLS_SEPARATOR;
-      return { kind: 'hello', versions, cluster, from, to, nonce, offersTls };
+      const hasCertificates = separator === CERTIFICATES_SEPARATOR;
+      return { kind: 'hello', versions, cluster, from, to, nonce, hasCertificates };
     }
     case PROOF: {
       const proof = reader.blob();

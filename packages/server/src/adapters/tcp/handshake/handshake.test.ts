@@ -3,6 +3,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveKey } from '../../system/derive-key.ts';
 import { systemRandom } from '../../system/system-random.ts';
+import type { CertificateMode, Encryption } from '../../tls/peer-tls.ts';
 import { dialerHandshake, type HandshakeStep, type LocalHandshakeInfo, listenerHandshake } from './handshake.ts';
 import { encodeHello, encodeProof, encodeRejection, NONCE_CHARS } from './handshake-frames.ts';
 import { firstConnection } from './intents.testing.ts';
@@ -18,7 +19,8 @@ function self(node: string, change: Partial<LocalHandshakeInfo> = {}): LocalHand
     node: node as NodeName,
     key: KEY,
     nonce: systemRandom.id(NONCE_CHARS),
-    tls: 'off',
+    certificateMode: 'off',
+    encryption: 'none',
     isKnownPeer: (name) => ['a', 'b', 'c'].includes(name),
     ...change,
   };
@@ -49,6 +51,7 @@ function converse(
 
 function told(step: HandshakeStep): string {
   if (step.kind === 'failed') return `${step.reason}: ${step.text}`;
+  if (step.kind === 'needs-tls') return `needs ${step.encryption}`;
   return step.kind === 'proved' ? `proved ${step.peer}, version ${step.version}` : step.kind;
 }
 
@@ -104,29 +107,51 @@ describe('the handshake', () => {
     expect(told(there.handleFrame(encodeProof(new Uint8Array(32))))).toMatch(/^garbage: /);
   });
 
+  /** `old`: the release before TLS with the secret. */
+  const nodeWith = (name: string, setting: string, encryption: Encryption) =>
+    self(name, {
+      encryption,
+      certificateMode: setting.replace('old ', '') as CertificateMode,
+      versions: { oldest: 18, newest: setting.startsWith('old') ? 18 : 19 },
+    });
+
   it.each([
-    ['accept', 'accept', 'needs-tls', 'continue'],
-    ['accept', 'require', 'needs-tls', 'continue'],
-    ['accept', 'off', 'proved b, version 10', 'proved a, version 10'],
-    ['off', 'accept', 'proved b, version 10', 'proved a, version 10'],
-    [
-      'off',
-      'require',
-      'tls: the peer refused: it requires TLS, which is off at this node; set --peer-tls here',
-      'tls: "a" does not use TLS, which this node requires; set --peer-tls on that node',
-    ],
-    ['used', 'used', 'proved b, version 10', 'proved a, version 10'],
-  ] as const)('without TLS, from a node with "%s" to one with "%s"', (here, there, atDialer, atListener) => {
-    expect(converse(self('a', { tls: here }), 'b', self('b', { tls: there }))).toEqual({ atDialer, atListener });
+    ['off', 'off', 'none', 'needs secret'],
+    ['off', 'accept', 'none', 'needs secret'],
+    ['accept', 'off', 'none', 'needs secret'],
+    ['accept', 'accept', 'none', 'needs certificates'],
+    ['accept', 'accept', 'secret', 'needs certificates'],
+    ['accept', 'require', 'none', 'needs certificates'],
+    ['accept', 'old accept', 'none', 'needs certificates'],
+    ['off', 'old off', 'none', 'proved b, version 18'],
+    ['off', 'old accept', 'none', 'proved b, version 18'],
+    ['accept', 'old off', 'none', 'proved b, version 18'],
+    ['old off', 'accept', 'none', 'proved b, version 18'],
+    ['old accept', 'off', 'none', 'proved b, version 18'],
+    ['off', 'accept', 'secret', 'proved b, version 19'],
+    ['require', 'accept', 'certificates', 'proved b, version 19'],
+    ['off', 'require', 'secret', 'tls: the peer refused: it requires a certificate; set --peer-tls at this node'],
+    ['old off', 'require', 'none', 'tls: the peer refused: it requires a certificate; set --peer-tls at this node'],
+  ] as const)('from "%s" to "%s" with the encryption %s: %s', (here, there, encryption, atDialer) => {
+    expect(converse(nodeWith('a', here, encryption), 'b', nodeWith('b', there, encryption)).atDialer).toBe(atDialer);
   });
 
-  it('fails if somebody on the way hides that both sides can use TLS', () => {
-    const there = listenerHandshake(self('b', { tls: 'accept' }));
-    const here = dialerHandshake(self('a', { tls: 'accept' }), B, firstConnection());
+  it('rejects a dialer that goes on without TLS, although both sides support it', () => {
+    expect(converse(nodeWith('a', 'off', 'secret'), 'b', nodeWith('b', 'off', 'none')).atListener).toMatch(
+      /^tls: "a" does not use TLS/,
+    );
+  });
+
+  it.each([
+    ['certificates', 'old accept', '+018', '~018'],
+    ['the secret', 'off', '~019', '~018'],
+  ])('fails if somebody on the way hides that both sides can use TLS with %s', (_what, setting, offer, forged) => {
+    const there = listenerHandshake(nodeWith('b', setting, 'none'));
+    const here = dialerHandshake(nodeWith('a', setting, 'none'), B, firstConnection());
     const response = Buffer.from(replyOf(there.handleFrame(here.firstFrame)));
-    response[response.lastIndexOf('+')] = '~'.charCodeAt(0);
+    response.write(forged, response.lastIndexOf(offer));
     const proof = replyOf(here.handleFrame(response));
-    expect(told(there.handleFrame(proof))).toMatch(/^secret: /);
+    expect(there.handleFrame(proof).kind).toBe('failed');
   });
 
   it('reads the version of a hello whatever follows it', () => {
@@ -136,7 +161,7 @@ describe('the handshake', () => {
       from: '',
       to: '',
       nonce: '',
-      offersTls: false,
+      hasCertificates: false,
     });
     const step = listenerHandshake(self('b')).handleFrame(Buffer.concat([hello, Buffer.alloc(100, 0xff)]));
     expect(told(step)).toBe('version: it uses protocol version 700, this node 9 to 10');
@@ -199,7 +224,7 @@ describe('the handshake', () => {
       from: 'b',
       to: 'a',
       nonce,
-      offersTls: false,
+      hasCertificates: false,
     });
     const victim = dialerHandshake(self('a'), B, firstConnection());
     const proof = replyOf(victim.handleFrame(forged));

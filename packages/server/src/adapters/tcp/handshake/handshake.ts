@@ -8,7 +8,9 @@ import { ByteWriter } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
 import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { SpokenVersions } from '../../../ports/transport.ts';
+import type { CertificateMode, Encryption } from '../../tls/peer-tls.ts';
 import type { PeerFault } from '../metrics.ts';
+import { isWeaker, requiredEncryption } from './encryption.ts';
 import {
   type ConnectionPurpose,
   decodeHandshakeFrame,
@@ -33,11 +35,9 @@ export interface LocalHandshakeInfo {
   readonly otherKeys?: readonly Uint8Array[] | undefined;
   /** A new nonce for each handshake. */
   readonly nonce: string;
-  /**
-   * `used` if this connection has TLS. Otherwise the node's TLS mode: `accept` uses TLS with each peer that supports
-   * it, and `require` rejects the peers that do not.
-   */
-  readonly tls: 'used' | 'off' | 'accept' | 'require';
+  readonly certificateMode: CertificateMode;
+  /** What this connection uses. */
+  readonly encryption: Encryption;
   isKnownPeer(node: string): boolean;
   /**
    * The remote address of this node's connection to `node`, used to detect two nodes with one name. `undefined` if
@@ -58,8 +58,8 @@ export type HandshakeStep =
       readonly purpose: ConnectionPurpose;
       readonly reply?: Uint8Array;
     }
-  /** Both sides accept TLS, but this connection does not use it. */
-  | { readonly kind: 'needs-tls' }
+  /** Both sides support `encryption`, but this connection does not use it. */
+  | { readonly kind: 'needs-tls'; readonly encryption: Encryption }
   /**
    * The connection is rejected. `reason` is a code for the metrics, and `text` is for the log. `reply` gives the other
    * side the reason, if the reason may be disclosed.
@@ -68,6 +68,8 @@ export type HandshakeStep =
 
 /** Consumes the peer's frames, one after another, until a step is `proved` or `failed`. */
 export interface Handshake {
+  /** What the connection uses. */
+  readonly encryption: Encryption;
   handleFrame(frame: Uint8Array): HandshakeStep;
 }
 
@@ -97,8 +99,8 @@ export function isDialer(self: string, other: string): boolean {
  * valid for these two names, this cluster and version, and these two nonces. A replayed proof is useless, because the other
  * side's nonce is new. A node's own proof reflected back to it is useless too, because the roles differ. The dialer
  * authenticates first: before that, an unknown client can learn only the listener's name.
- * The listener's hello says whether it accepts TLS. If the dialer has TLS too, it then reconnects with
- * TLS, and the whole handshake runs inside TLS. A man in the middle cannot strip TLS: if the hello was
+ * The listener's hello shows which encryption it supports. If this connection's is weaker, the dialer
+ * reconnects, and the whole handshake runs inside TLS. A man in the middle cannot strip TLS: if the hello was
  * changed, the proofs do not match, because they cover it.
  */
 export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent: DialIntent): DialerHandshake {
@@ -108,6 +110,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent: 
   let version = 0;
   let peerOldestVersion = 0;
   return {
+    encryption: self.encryption,
     firstFrame,
     handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
@@ -121,7 +124,8 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent: 
             'wrong-node',
             `${quoted(frame.from)} responded instead of ${quoted(to)}; check the peer addresses in the cluster file`,
           );
-        if (frame.offersTls && self.tls === 'accept') return { kind: 'needs-tls' };
+        const encryption = requiredEncryption(self, frame);
+        if (isWeaker(self.encryption, encryption)) return { kind: 'needs-tls', encryption };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
         peerOldestVersion = frame.versions.oldest;
@@ -146,6 +150,7 @@ export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
   let hello: Hello | undefined;
   let listenerHello: Uint8Array | undefined;
   return {
+    encryption: self.encryption,
     handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
       const peerRejection = parsePeerRejection(frame, self);
@@ -159,11 +164,14 @@ export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
         return { kind: 'continue', reply: listenerHello };
       }
       if (frame?.kind !== 'proof' || !frame.purpose) return rejectUnexpectedFrame(frame, self);
-      if (self.tls === 'require')
+      const required = requiredEncryption(self, hello);
+      if (isWeaker(self.encryption, required))
         return rejectionWithReply(
           self,
           'tls',
-          `${quoted(hello.from)} does not use TLS, which this node requires; set --peer-tls on that node`,
+          required === 'certificates'
+            ? `${quoted(hello.from)} has no certificate, which this node requires; set --peer-tls on that node`
+            : `${quoted(hello.from)} does not use TLS, although its version supports it`,
         );
       const hellos = [opening, listenerHello] as const;
       const key = findDialerKey(frame.proof, self, [...hellos, frame.purpose]);
@@ -253,6 +261,7 @@ export function versionQueryHandshake(
   onVersions: (versions: SpokenVersions) => void,
 ): DialerHandshake {
   return {
+    encryption: self.encryption,
     firstFrame: encodeHelloTo(to, self),
     handleFrame: (bytes) => {
       const frame = decodeHandshakeFrame(bytes, self.versions);
@@ -265,8 +274,11 @@ export function versionQueryHandshake(
   };
 }
 
-function encodeHelloTo(to: string, { versions, cluster, node, nonce, tls }: LocalHandshakeInfo): Uint8Array {
-  return encodeHello({ versions, cluster, from: node, to, nonce, offersTls: tls !== 'off' });
+function encodeHelloTo(
+  to: string,
+  { versions, cluster, node, nonce, certificateMode }: LocalHandshakeInfo,
+): Uint8Array {
+  return encodeHello({ versions, cluster, from: node, to, nonce, hasCertificates: certificateMode !== 'off' });
 }
 
 function newestCommonVersion(self: LocalHandshakeInfo, hello: Hello): number {
@@ -314,7 +326,7 @@ const REJECTION_TEXTS: Readonly<Record<RejectionReason, string>> = {
   'unknown-node': 'its cluster file has no node of this name; add this node to the cluster, or stop it',
   'wrong-node': 'it is not the node that was expected at this address; check the peer addresses in the cluster file',
   'wrong-direction': 'it opens the connection itself, because its name sorts first',
-  tls: 'it requires TLS, which is off at this node; set --peer-tls here',
+  tls: 'it requires a certificate; set --peer-tls at this node',
   'second-node': 'another node of the same name as this one is connected to it; stop one of the two',
 };
 

@@ -15,7 +15,7 @@ import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../../t
 import { KeptLog, TcpNetwork } from '../../../../../../test/conformance/transport-networks.ts';
 import { Authority } from '../../../../../../test/support/certificates.ts';
 import type { Lane } from '../../../ports/transport.ts';
-import { openPeerTls } from '../../tls/peer-tls.testing.ts';
+import { openPeerCertificates } from '../../tls/peer-tls.testing.ts';
 import type { TcpOptions } from '../tcp-transport.ts';
 
 const { until, pause } = realTime;
@@ -112,13 +112,13 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
   return { a, b, c, firewall, passes, passesLarge };
 }
 
-function withTls() {
+function withCertificates() {
   const directory = mkdtempSync(join(tmpdir(), 'meridian-tls-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const authority = new Authority(directory);
   return (node: NodeName) => {
     const paths = { ...authority.issue(node, `DNS:${node}`), ca: authority.rootCertificate };
-    return { tls: openPeerTls('require', { paths, log: new KeptLog() }) };
+    return { certificates: openPeerCertificates('require', { paths, log: new KeptLog() }) };
   };
 }
 
@@ -130,8 +130,8 @@ describe('a node whose connection goes silent', () => {
     expect(a.listener.events).toContain('down b');
   });
 
-  it.each(['without', 'with'])('goes through a third node %s TLS, until the link is back', async (tls) => {
-    const { a, b, firewall, passes } = await start(tls === 'with' ? withTls() : undefined);
+  it.each(['without', 'with'])('goes through a third node %s certificates, until the link is back', async (tls) => {
+    const { a, b, firewall, passes } = await start(tls === 'with' ? withCertificates() : undefined);
     const detours = () => [a.transport.relayTo(B), b.transport.relayTo(A)];
     firewall.close();
     await Promise.all([passes('urgent'), passes('bulk')]);
