@@ -50,6 +50,16 @@ it('gives the anonymous permissions to an unknown certificate, but not to an unk
   expect((await access.identify('Bearer a')).service).toBeUndefined();
 });
 
+it('verifies a JWT once, however its scheme is spelled', async () => {
+  const verify = vi.fn().mockResolvedValue({ rule: { rolesClaim: 'roles' }, claims: {}, expiresAtMs: Infinity });
+  const access = accessWith(
+    {},
+    { verify, onKeysChange() {}, unavailableIssuers: () => [], reloadKeys() {}, stop() {} },
+  );
+  for (const scheme of ['bearer', 'bearer', 'Bearer', 'BEARER ']) await access.identify(`${scheme} a.b.c`);
+  expect(verify).toHaveBeenCalledOnce();
+});
+
 it.each(['during', 'after'])('verifies a JWT again if the keys of its issuer change %s the check', async (when) => {
   const valid = { rule: { rolesClaim: 'roles' }, claims: {}, expiresAtMs: Infinity };
   const verify = vi.fn().mockResolvedValueOnce(valid).mockResolvedValue({ problem: 'unknown key' });

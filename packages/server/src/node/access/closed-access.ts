@@ -167,11 +167,12 @@ export class ClosedAccess implements ServiceAccess {
     if (cachedIdentity && this.#isUnexpired(cachedIdentity)) return cachedIdentity;
     const token = BEARER.exec(authorization)?.[1];
     if (token === undefined) return this.#unknownIdentity;
+    // Only this spelling of the header is cached. One token has many spellings, which could otherwise fill the cache.
+    const canonical = `Bearer ${token}`;
+    if (authorization !== canonical) return this.identify(canonical);
     const client = this.#clientOfToken(token);
     if (client) {
-      // Cache only the canonical spelling of the header. One token has many spellings, which could otherwise fill the cache.
-      if (authorization === `Bearer ${token}`)
-        this.#clientsByHeader.set(authorization, client, this.#dependencies.clusterClock.wallMs());
+      this.#clientsByHeader.set(authorization, client, this.#dependencies.clusterClock.wallMs());
       return client;
     }
     // The token has the format of those created through the API, so this node may not have learned it yet.

@@ -12,9 +12,11 @@ it('has room for 50,000 users with tokens of 1 KB, and evicts the oldest beyond 
   expect([cache.get(header(0)), cache.get(header(5_000))]).toEqual([undefined, VALID]);
 });
 
-it('drops expired tokens before it is full', () => {
+it('drops expired tokens before it is full, also behind one that never expires', () => {
   const cache = new VerifiedHeaders();
-  cache.set('old', { expiresAtMs: 10 }, 0);
-  cache.set('new', VALID, 10);
-  expect([cache.get('old'), cache.get('new')]).toEqual([undefined, VALID]);
+  const lasting = { expiresAtMs: Infinity };
+  cache.set('lasting', lasting, 0);
+  cache.set('expired', VALID, 0);
+  cache.set('new', lasting, 10_000);
+  expect(['lasting', 'expired', 'new'].map((header) => cache.get(header))).toEqual([lasting, undefined, lasting]);
 });
