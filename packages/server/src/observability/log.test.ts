@@ -25,3 +25,20 @@ it('writes each event on one line without control characters, whatever a key con
   });
   expect(lines).toContainEqual(expect.stringMatching(/^[\d:.]{12} warn +us-1 refused +key=a/));
 });
+
+it('writes the audit log at every level except silent', () => {
+  const program = `
+    import { openLog } from ${JSON.stringify(new URL('./log.ts', import.meta.url).href)};
+    for (const level of ['warn', 'fatal', 'silent']) {
+      const log = openLog({ level, format: 'json', node: level });
+      log.info({ event: 'audit.admin_action' }, 'act');
+      log.info({ event: 'peer.up' }, 'up');
+      log.warn({ event: 'peer.dropped' }, 'dropped');
+    }`;
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  const events = output
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  expect(events.map(({ node, msg }) => `${node} ${msg}`).sort()).toEqual(['fatal act', 'warn act', 'warn dropped']);
+});

@@ -1,6 +1,7 @@
 import { writeSync } from 'node:fs';
 import { escapeControls } from '@meridian/core/base/control-characters';
-import { type Logger, pino } from 'pino';
+import { type Logger, type LoggerOptions, levels, pino } from 'pino';
+import type { LogFields } from '../ports/log.ts';
 import { LogOutput } from './log-output.ts';
 
 export interface LogOptions {
@@ -18,7 +19,7 @@ const RETRY_MS = 100;
 export function openLog({ level, format, node, region }: LogOptions): Logger {
   const base = { node, region };
   const options = {
-    level,
+    ...levelOptions(level),
     base,
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }) },
@@ -35,6 +36,21 @@ export function openLog({ level, format, node, region }: LogOptions): Logger {
   process.once('exit', () => output.flush());
   const log = pino(options, format === 'pretty' ? prettyStream(output) : jsonStream(output));
   return log;
+}
+
+/** Events of the audit log are written at every level except `silent`. */
+function levelOptions(level: string): Pick<LoggerOptions, 'level' | 'hooks'> {
+  const severityMin = levels.values[level] ?? 0;
+  if (level === 'silent' || severityMin <= (levels.values.info as number)) return { level };
+  return {
+    level: 'info',
+    hooks: {
+      logMethod(args, write, severity) {
+        if (severity >= severityMin || (args[0] as Partial<LogFields>).event?.startsWith('audit.'))
+          write.apply(this, args);
+      },
+    },
+  };
 }
 
 /** Escapes control characters, because events contain client-chosen keys and paths, and logs are read on terminals. */
