@@ -87,7 +87,7 @@ describe('a PostgreSQL behind TLS', () => {
 
   it.each([
     ['localhost', 'sslmode=require', 'open'],
-    ['localhost', 'sslmode=verify-full', /not signed by a trusted authority|issuer/],
+    ['localhost', 'sslmode=verify-full', /not signed by a trusted authority.*sslrootcert.*sslmode=require/],
     ['localhost', 'sslmode=verify-full&sslrootcert=CA', 'open'],
     ['127.0.0.1', 'sslmode=verify-full&sslrootcert=CA', /for another host/],
     ['127.0.0.1', 'sslmode=verify-ca&sslrootcert=CA', 'open'],

@@ -39,16 +39,18 @@ describe('the URL of a PostgreSQL database', () => {
   it.each([
     ['postgres://m@127.0.0.1/kv', 'disable'],
     ['postgres://m@[::1]/kv', 'disable'],
-    ['postgres://m@db.example/kv', 'require'],
-    ['postgres://m@127.0.0.1.example/kv', 'require'],
+    ['postgres://m@db.example/kv', 'verify-full'],
+    ['postgres://m@127.0.0.1.example/kv', 'verify-full'],
     ['postgres://m@127.1.2.3/kv', 'disable'],
-    ['postgres://m@10.0.0.1/kv', 'require'],
+    ['postgres://m@10.0.0.1/kv', 'verify-full'],
+    ['postgres://m@db.example/kv?ssl=true', 'verify-full'],
+    ['postgres://m@db.example/kv?sslmode=require', 'require'],
     ['postgres://m@db.example/kv?sslmode=disable', 'disable'],
     ['postgres://m@%2Frun%2Fpostgresql/kv', 'disable'],
     ['postgres://m@%2Frun%2Fpostgresql/kv?sslmode=verify-full&sslrootcert=/ca.pem', 'disable'],
     ['postgres://m@localhost/kv?channel_binding=require', 'require'],
     ['postgres://m@/kv?host=/run,localhost', 'disable'],
-    ['postgres://m@/kv?host=/run,db.example', 'require'],
+    ['postgres://m@/kv?host=/run,db.example', 'verify-full'],
     ['postgres://m@localhost/kv?sslrootcert=system', 'verify-full'],
   ])('goes over TLS unless it stays on this machine, or says otherwise: %s', (url, mode) => {
     expect(parsePostgresUrl(url).tls.mode).toBe(mode);
@@ -62,7 +64,11 @@ describe('the URL of a PostgreSQL database', () => {
     ['Supabase', 'h/postgres?sslmode=require&uselibpqcompat=true', { tls: { mode: 'require' } }],
     ['RDS', 'h/kv?sslmode=verify-full&sslrootcert=bundle.pem', { tls: { rootCertificate: 'bundle.pem' } }],
     ['Cloud SQL', '/kv?host=/cloudsql/p:r:i', { host: '/cloudsql/p:r:i', password: 'pw', tls: { mode: 'disable' } }],
-    ['Cloud SQL', 'localhost/kv?host=10.0.0.1&port=5433', { host: '10.0.0.1', port: 5433, tls: { mode: 'require' } }],
+    [
+      'Cloud SQL',
+      'localhost/kv?host=10.0.0.1&port=5433',
+      { host: '10.0.0.1', port: 5433, tls: { mode: 'verify-full' } },
+    ],
     ['CockroachDB Cloud', 'h:26257/kv?sslmode=verify-full&options=--cluster%3Da-1', { options: '--cluster=a-1' }],
     ['CockroachDB', 'localhost:26257/kv?ssl=true', { tls: { mode: 'require' } }],
   ])('is taken as %s writes it: %s', (_host, rest, settings) => {
@@ -155,7 +161,7 @@ describe('a URL with several hosts', () => {
   });
 
   it('uses TLS if any host is another machine', () => {
-    expect(parsePostgresUrl('postgres://m@localhost,two/kv').tls.mode).toBe('require');
+    expect(parsePostgresUrl('postgres://m@localhost,two/kv').tls.mode).toBe('verify-full');
   });
 
   it('names the same store in any order', () => {

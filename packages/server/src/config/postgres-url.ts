@@ -65,7 +65,7 @@ const PARAMETERS = [
 
 /**
  * Parses `postgres://user:password@host:port,host:port/database?sslmode=...&schema=...`. A host that starts with a slash (%2F) is
- * the directory of a Unix socket. Without `sslmode`, connections within this machine are not encrypted, and all others use TLS.
+ * the directory of a Unix socket. Without `sslmode`, connections within this machine are not encrypted, and all others use TLS with a verified certificate.
  * The password comes from the URL, or else from `password_file`, or else from PGPASSWORD in `environment`.
  * @throws Error with a one-line message that omits the password
  */
@@ -145,14 +145,12 @@ function parseTlsSettings(parameters: UrlParameters, hosts: readonly PostgresHos
   const isSocket = (host: string): boolean => host.startsWith('/');
   const usesSystemCas = parameters.get('sslrootcert') === 'system';
   const hasSsl = parameters.parseOptional('ssl', choice('true')) !== undefined;
-  const needsTls =
-    hasSsl ||
-    parameters.get('channel_binding') === 'require' ||
-    hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
+  const needsTls = hasSsl || parameters.get('channel_binding') === 'require';
+  const isRemote = hosts.some(({ host }) => !isSocket(host) && !isLoopback(host));
   const mode = parameters.parseOrDefault(
     'sslmode',
     TLS_MODE,
-    usesSystemCas ? 'verify-full' : needsTls ? 'require' : 'disable',
+    usesSystemCas || isRemote ? 'verify-full' : needsTls ? 'require' : 'disable',
   );
   if (hasSsl && mode === 'disable')
     throw new Error('ssl is true, but sslmode is disable: remove one of the two from the URL');

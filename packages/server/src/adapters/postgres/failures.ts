@@ -111,6 +111,11 @@ export function isPermanent({ kind, code = '' }: PostgresFailure): boolean {
   return kind === 'refused' && PERMANENT_CLASSES.has(code.slice(0, 2));
 }
 
+const UNTRUSTED =
+  "the server's certificate is not signed by a trusted authority; add sslrootcert=CA-FILE to the URL, or sslmode=require to accept any server";
+const OTHER_HOST =
+  "the server's certificate is for another host; use a host that it names, or sslmode=verify-ca with sslrootcert, or sslmode=require to accept any server";
+
 const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([
   ['ECONNREFUSED', 'connection refused'],
   ['ECONNRESET', 'connection reset'],
@@ -118,11 +123,13 @@ const SYSTEM_REASONS: ReadonlyMap<string, string> = new Map([
   ['ETIMEDOUT', 'connection timed out'],
   ['ENOTFOUND', 'unknown host'],
   ['EAI_AGAIN', 'the host name cannot be resolved'],
-  ['ERR_TLS_CERT_ALTNAME_INVALID', "the server's certificate is for another host"],
+  ['ERR_TLS_CERT_ALTNAME_INVALID', OTHER_HOST],
   ['CERT_HAS_EXPIRED', "the server's certificate has expired"],
-  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', "the server's certificate is not signed by a trusted authority"],
-  ['SELF_SIGNED_CERT_IN_CHAIN', "the server's certificate is not signed by a trusted authority"],
-  ['DEPTH_ZERO_SELF_SIGNED_CERT', "the server's certificate is not signed by a trusted authority"],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNTRUSTED],
+  ['UNABLE_TO_GET_ISSUER_CERT', UNTRUSTED],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNTRUSTED],
+  ['SELF_SIGNED_CERT_IN_CHAIN', UNTRUSTED],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', UNTRUSTED],
 ]);
 
 /** Converts a failure to the errors of the `Store` port. */
