@@ -149,6 +149,7 @@ describe('the section "access" of a cluster file', () => {
     ['a token with a hash and a file', 'name: first', 'name: first, tokenFile: a', 'either sha256 or tokenFile'],
     ['two sources of keys', 'jwksFile:', 'jwksUrl: https://a.example, jwksFile:', 'either jwksUrl or jwksFile'],
     ['a password for the key server', 'jwksUrl: https://', 'jwksUrl: https://:a@', 'without a password'],
+    ['a key server without TLS', 'jwksUrl: https', 'jwksUrl: http', 'http:// is allowed only on localhost'],
     ['a key server of another protocol', 'jwksUrl: https', 'jwksUrl: ftp', 'expected an https'],
     ['too much tolerance', 'Seconds: 5', 'Seconds: 301', 'must be <= 300'],
     ['an empty prefix', 'prefix: cart/', 'prefix: ""', 'must not be empty'],

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import type { IssuerRule } from '@meridian/core/cluster/access/access-rules';
 import type { ClusterDocument } from './cluster-schema.ts';
+import { isLoopback } from './loopback.ts';
 
 type RawIssuer = NonNullable<NonNullable<ClusterDocument['access']>['issuers']>[number];
 
@@ -17,8 +18,11 @@ export function parseIssuerRule(
 ): IssuerRule {
   const { jwksUrl: url, jwksFile: file, roles, ...rule } = issuerEntry;
   if ((url === undefined) === (file === undefined)) throw errorAt('', 'expected either jwksUrl or jwksFile');
-  if (url !== undefined && !isWebAddress(url))
-    throw errorAt('.jwksUrl', 'expected an https:// or http:// URL without a password');
+  if (url !== undefined && !isTrustedAddress(url))
+    throw errorAt(
+      '.jwksUrl',
+      'expected an https:// URL without a password. http:// is allowed only on localhost, because whoever alters the keys can forge tokens. If the issuer has no HTTPS, use jwksFile',
+    );
   return {
     algorithms: ['RS256', 'ES256'],
     rolesClaim: 'roles',
@@ -30,8 +34,9 @@ export function parseIssuerRule(
 }
 
 /** `fetch` rejects URLs with a password, and the password would appear in the log. */
-function isWebAddress(text: string): boolean {
+function isTrustedAddress(text: string): boolean {
   if (!URL.canParse(text)) return false;
-  const { protocol, username, password } = new URL(text);
-  return /^https?:$/.test(protocol) && username === '' && password === '';
+  const { protocol, hostname, username, password } = new URL(text);
+  const isSafe = protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname));
+  return isSafe && username === '' && password === '';
 }

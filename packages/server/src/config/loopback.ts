@@ -1,4 +1,9 @@
-/** Whether a host, without brackets or a port, is this machine. */
+/** Whether a host, without a port, is this machine. An IPv6 address may have brackets. */
 export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(?:\.\d{1,3}){3}$/.test(host);
+  return /^(?:localhost|::1|\[::1\]|127(?:\.\d{1,3}){3})$/i.test(host);
+}
+
+/** Whether only this machine can connect to `HOST:PORT`. */
+export function isLoopbackAddress(address: string): boolean {
+  return isLoopback(address.slice(0, address.lastIndexOf(':')));
 }
