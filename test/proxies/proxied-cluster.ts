@@ -12,8 +12,8 @@ export const AUTHORIZED = { authorization: `Bearer ${TOKEN}` };
 /** The strong namespace. `default` is eventual. */
 export const STRONG = 'exact';
 
-/** The delay is longer than any test. A second signal ends it. */
-const NODE = { args: ['--wan-lab', '--stop-delay-ms', '600000'] };
+/** By default, nginx sends its upstream's name as the host. The delay is longer than any test, and a second signal ends it. */
+const NODE = { args: ['--wan-lab', '--allowed-hosts', 'nodes', '--stop-delay-ms', '600000'] };
 
 let names = 0;
 /** A name that no other test of the file has. */

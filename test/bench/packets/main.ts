@@ -57,7 +57,7 @@ function writeClusterFile(): void {
   writeFileSync(join(session.directory, 'secret'), randomBytes(32).toString('hex'), { mode: 0o600 });
   writeFileSync(
     join(session.directory, 'cluster.yaml'),
-    JSON.stringify({ cluster: 'bench', secretFile: './secret', regions }),
+    JSON.stringify({ cluster: 'bench', secretFile: './secret', regions, access: { anonymous: ['admin'] } }),
   );
 }
 

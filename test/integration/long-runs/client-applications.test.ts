@@ -33,7 +33,7 @@ beforeAll(async () => {
   caFile = authority.rootCertificate;
   ca = await readFile(caFile, 'utf8');
   const files = ['--tls-certificate-file', certificate.certificate, '--tls-key-file', certificate.key];
-  await cluster.start('home', { args: [...files, '--http-tls', 'accept'] });
+  await cluster.start('home', { args: [...files, '--http-tls', 'accept', '--allowed-hosts', 'nodes,localhost'] });
   await cluster.client('home').putNamespace(STRONG.namespace, { mode: 'strong' });
   endpoint = cluster.url('home');
 });

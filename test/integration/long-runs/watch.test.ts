@@ -13,7 +13,8 @@ import { eventually } from '../../support/eventually.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { Watching } from '../../support/watching.ts';
 
-const WAN = { args: ['--wan-lab'] };
+/** nginx sends the name of its upstream as the host. */
+const WAN = { args: ['--wan-lab', '--allowed-hosts', 'nodes'] };
 const NAMESPACES = ['default', 'exact'];
 
 /** Writes and deletes 50 keys while `work` runs, and returns what they hold afterwards. */

@@ -10,7 +10,7 @@ export interface HealthAnswer {
   readonly node: string;
   readonly region: string;
   readonly version: string;
-  /** False if the node does not compress values, because its Node.js runtime lacks zstd. */
+  /** Always true: every node compresses large values. */
   readonly canPack: boolean;
   readonly uptimeSeconds: number;
   readonly store: {
@@ -143,6 +143,8 @@ export interface HealthAnswer {
   readonly problems: readonly string[];
   /** Risks in the node's setup, such as a database with only asynchronous standbys. They fail no health check. */
   readonly warnings?: readonly string[];
+  /** The roles of clients without credentials, if the cluster has access control. */
+  readonly anonymousRoles?: readonly string[];
   /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens: readonly {
     readonly id: string;

@@ -211,8 +211,9 @@ function tokenConcerns({ endingTokens }: Health, nowMs: number): Concern[] {
 }
 
 /** A warning line if access control is off, or is not enforced. */
-export function accessLines({ access }: Health, style: Style): string[] {
-  if (access === 'open') return [style('yellow', 'no access control: anyone who can reach a node has full access')];
+export function accessLines({ access, anonymousRoles }: Health, style: Style): string[] {
+  if (access === 'open' || anonymousRoles?.includes('admin'))
+    return [style('yellow', 'no access control: anyone who can reach a node has full access')];
   if (access === 'log') return [style('yellow', 'access control only logs what it would reject')];
   return [];
 }

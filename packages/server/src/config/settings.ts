@@ -142,7 +142,7 @@ export const SETTINGS = {
     kind: hosts(),
     placeholder: 'HOSTS',
     description:
-      'Accepted HTTP host names, besides the IP address of the node, to prevent DNS rebinding. By default any, and in the demo only loopback names',
+      'Accepted HTTP host names, besides the IP address of the node, to prevent DNS rebinding. By default only loopback names if the node listens on loopback and needs no token, else any',
   },
   queryOverrides: {
     scope: 'node',
@@ -209,7 +209,8 @@ export const SETTINGS = {
     kind: choice('off', 'accept', 'require'),
     placeholder: 'MODE',
     defaultText: 'off',
-    description: 'TLS between nodes: off, accept (with peers that offer it, during a migration), or require',
+    description:
+      'Certificates between nodes, whose TLS otherwise uses the cluster secret: off, accept (with peers that have one, during a migration), or require',
   },
   diskReserveBytes: {
     scope: 'node',
@@ -250,7 +251,7 @@ export const SETTINGS = {
     kind: choice('fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'),
     placeholder: 'LEVEL',
     defaultText: 'info',
-    description: 'Minimum severity to log',
+    description: 'Minimum severity to log. Only silent turns off the audit log',
   },
   logFormat: {
     scope: 'node',

@@ -2,7 +2,7 @@ import type { Machine } from './machine.ts';
 
 /** For a server without a process of its own. */
 export const QUIET_MACHINE: Machine = {
-  securityRisks: () => ({ endingTokens: [] }),
+  securityRisks: () => ({ anonymousRoles: [], endingTokens: [] }),
   stats: async () => ({
     clockMs: Date.now(),
     syncMs: null,

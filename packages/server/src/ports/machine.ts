@@ -6,6 +6,8 @@ export interface TokenExpiry {
 
 /** Security risks that `/health/` reports in addition to the node's status. */
 export interface SecurityRisks {
+  /** The roles of clients without credentials: `access.anonymous`. */
+  readonly anonymousRoles: readonly string[];
   /** The tokens that expire within two weeks, earliest first. */
   readonly endingTokens: readonly TokenExpiry[];
 }

@@ -44,7 +44,7 @@ describe('a node tells its operator', () => {
     expect(await machine.stats()).toMatchObject({
       certificateExpiresAtMs: 5,
       hasAlertWebhook: false,
-      emptyNodesWait: false,
+      emptyNodesWait: true,
       files: { layout: grown.digests.layout },
     });
   });

@@ -33,6 +33,7 @@ export function openMachine({ clusterFile, secrets, nodeEntry, tls, tokenExpirie
   let lastSyncMeasurement: { readonly atMs: number; readonly ms: Promise<number | null> } | undefined;
   return {
     securityRisks: () => ({
+      anonymousRoles: clusterFile.access?.anonymous ?? [],
       endingTokens: tokenExpiries()
         .filter(({ expiresAtMs }) => expiresAtMs - systemClock.wallMs() < EXPIRES_SOON_MS)
         .slice(0, TOKENS_SHOWN),

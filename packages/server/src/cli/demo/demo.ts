@@ -3,6 +3,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterFile } from '../../config/cluster-file.ts';
+import { isLoopbackAddress } from '../../config/loopback.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
@@ -55,12 +56,6 @@ interface RunOptions extends NodeFlags {
 }
 
 const PORTS_WAIT_MS = 3_000;
-/**
- * The default allowed hosts. The demo usually has no access control and runs on the same machine as a
- * browser. No website can have one of these names.
- */
-const LOOPBACK_HOSTS = ['localhost', '*.localhost', '127.0.0.1', '[::1]'];
-
 /** Runs the nodes of all regions until a stop signal arrives. */
 export async function demo(flags: DemoFlags, dependencies: Dependencies): Promise<void> {
   try {
@@ -104,7 +99,7 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
     basePort,
     redisListen,
     console,
-    allowedHosts = LOOPBACK_HOSTS,
+    allowedHosts,
     corsOrigins = [],
   } = settingsFor(
     ['regions', 'basePort', 'redisListen', 'console', 'allowedHosts', 'corsOrigins'],
@@ -116,6 +111,11 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
   const hasCache = isCacheWanted(flags.cache, engine);
   const cacheProgram = hasCache ? findCacheProgram(dependencies.env) : undefined;
   const { wan, verbose = false, secure: isSecure = false } = flags;
+  if (!isSecure && redisListen !== undefined && redisListen !== 'off' && !isLoopbackAddress(redisListen))
+    throw new SettingError(
+      '--redis-listen',
+      `anyone who reaches ${redisListen} could read and delete everything. Add --secure, or listen on 127.0.0.1`,
+    );
   return {
     settings: { places, basePort, nodesPerRegion, dataDir, engine, hasCache, isSecure },
     options: { wan, verbose, console, allowedHosts, corsOrigins, redisListen, cacheProgram, hasOwnDataDir: isGiven },

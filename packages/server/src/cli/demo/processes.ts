@@ -19,7 +19,7 @@ export interface NodeFlags {
   readonly wan: boolean;
   readonly verbose: boolean;
   readonly console: 'on' | 'off';
-  readonly allowedHosts: readonly string[];
+  readonly allowedHosts: readonly string[] | undefined;
   readonly corsOrigins: readonly string[];
 }
 
@@ -100,7 +100,8 @@ export class DemoProcesses {
       command: [
         ...[...selfCommand, 'serve', '--cluster', file.path, '--node', node],
         ...(wan ? ['--wan-lab'] : []),
-        ...['--redis-listen', redis, '--console', console, '--allowed-hosts', allowedHosts.join(',')],
+        ...['--redis-listen', redis, '--console', console],
+        ...(allowedHosts ? ['--allowed-hosts', allowedHosts.join(',')] : []),
         ...['--cors-origins', [...corsOrigins, ...this.#originsOf(file)].join(',')],
         ...this.#protection.serveFlagsOf(node),
       ],

@@ -5,7 +5,7 @@ import { plural } from '@meridian/client/reports/figures';
 import { type ClusterFile, findNode } from '../../config/cluster-file.ts';
 import { layoutFromClusterFile } from '../../config/cluster-layout.ts';
 import { digestOfSecrets } from '../../config/file-digests.ts';
-import { isLoopback } from '../../config/loopback.ts';
+import { isLoopbackAddress } from '../../config/loopback.ts';
 import { writePrivateFile } from '../../config/private-file.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { type ClientFlags, clientOf } from '../connection/client.ts';
@@ -90,9 +90,7 @@ async function examine(
     .map((node) => (file && findNode(file, node.name)?.node) ?? node);
   const clients = await clientsOfNodes(listedNodes, health.node, flags, dependencies);
   const nodes = await Promise.all(clients.map((node) => examineNode(node.name, node.client)));
-  const isRemote = listedNodes.some(
-    ({ http }) => !isLoopback(new URL(`http://${http}`).hostname.replace(/^\[|\]$/g, '')),
-  );
+  const isRemote = listedNodes.some(({ http }) => !isLoopbackAddress(http));
   return {
     health,
     regions,

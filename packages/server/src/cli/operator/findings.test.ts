@@ -122,6 +122,7 @@ it.each<[string, Change]>([
   ['certificates: wrong', { machine: { certificateExpiresAtMs: 14 * DAY_MS - 1 } }],
   ['access: advice', { health: { access: 'open' } }],
   ['access: advice', { health: { access: 'log' } }],
+  ['access: advice', { health: { anonymousRoles: ['admin'] } }],
   ['access: advice', { health: { endingTokens: [{ name: 'shop', expiresAtMs: DAY_MS }] } }],
   ['backups: advice', { health: { backups: [] } }],
   ['backups: advice', { health: { backups: [{ ...BACKUP, ageSeconds: null }] } }],

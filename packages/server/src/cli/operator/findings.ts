@@ -217,12 +217,22 @@ function certificateFindings({ nodes, nowMs, isClientTrafficPlain }: Examination
   );
 }
 
-function accessFindings({ health: { access, endingTokens }, nowMs }: Examination): readonly CheckResult[] {
+function accessFindings({
+  health: { access, anonymousRoles = [], endingTokens },
+  nowMs,
+}: Examination): readonly CheckResult[] {
   if (access === 'open')
     return [
       advice(
         'anyone who can reach a node has full access',
         'Run "meridian secret --token", and add what it prints to the cluster file.',
+      ),
+    ];
+  if (anonymousRoles.includes('admin'))
+    return [
+      advice(
+        'anyone who can reach a node has full access',
+        'Remove "admin" from access.anonymous in the cluster file.',
       ),
     ];
   if (access === 'log')
@@ -233,7 +243,12 @@ function accessFindings({ health: { access, endingTokens }, nowMs }: Examination
       'Create a new token for the application that uses it: meridian token create',
     ),
   );
-  return problemsOrOk(expiryFindings, 'every request needs a token');
+  return problemsOrOk(
+    expiryFindings,
+    anonymousRoles.length === 0
+      ? 'every request needs a token'
+      : `requests without a token have the roles ${anonymousRoles.join(', ')}`,
+  );
 }
 
 function backupFindings({ nodes }: Examination): readonly CheckResult[] {

@@ -4,6 +4,7 @@ import { didYouMeanSuffix } from '@meridian/core/base/nearest';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { type ClusterFile, findNode, readClusterFile } from '../../config/cluster-file.ts';
 import { ignoredDotenvVariables } from '../../config/dotenv-file.ts';
+import { allowedHostsOf, rejectOpenPorts } from '../../config/exposure.ts';
 import { readSecret } from '../../config/secret-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { NODE_SETTINGS } from '../../config/settings.ts';
@@ -147,16 +148,24 @@ function serveOptions(
   const names = clusterFile.regions.flatMap((region) => region.nodes.map(({ name }) => name));
   const node = requestedNode ?? (names.length === 1 ? names[0] : undefined);
   if (node === undefined) throw new SettingError('--node', `name the node to run: ${names.join(', ')}`);
-  if (!findNode(clusterFile, node)) {
+  const entry = findNode(clusterFile, node)?.node;
+  if (!entry) {
     throw new SettingError(
       '--node',
       `${clusterFile.path} has no node '${node}'${didYouMeanSuffix(node, names) || `; its nodes are ${names.join(', ')}`}`,
     );
   }
+  rejectOpenPorts(clusterFile, entry, settings);
+  const allowedHosts = allowedHostsOf(clusterFile, entry, settings);
   // `bytes` is the cluster secret, and `otherAcceptedSecrets` are further secrets that are accepted during a rotation.
   const { bytes, otherAcceptedSecrets, warnings } = readSecret(clusterFile.secretFile);
   return {
-    options: { clusterFile, secrets: [bytes, ...otherAcceptedSecrets], nodeName: node, settings },
+    options: {
+      clusterFile,
+      secrets: [bytes, ...otherAcceptedSecrets],
+      nodeName: node,
+      settings: { ...settings, allowedHosts },
+    },
     warnings: [...warnings, ...tokenWarnings],
   };
 }
