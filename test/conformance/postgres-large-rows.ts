@@ -27,13 +27,14 @@ export function describePostgresLargeRows(server: () => PostgresServer): void {
   let schemas = 0;
   let schema: string;
   const query = (text: string) => server().query(text.replaceAll('SCHEMA', schema));
+  const damage = (text: string) => server().damage(text.replaceAll('SCHEMA', schema));
   const backUp = () =>
     query('CREATE TABLE SCHEMA.r AS TABLE SCHEMA.records; CREATE TABLE SCHEMA.t AS TABLE SCHEMA.turns');
   const restore = () =>
-    query(`TRUNCATE SCHEMA.records, SCHEMA.turns;
+    damage(`TRUNCATE SCHEMA.records, SCHEMA.turns;
       INSERT INTO SCHEMA.records TABLE SCHEMA.r; INSERT INTO SCHEMA.turns TABLE SCHEMA.t`);
   /** Changes the last word behind the store's back, so a read shows whether it has used a copy. */
-  const corrupt = () => query("UPDATE SCHEMA.records SET record = record || '!'::bytea");
+  const corrupt = () => damage("UPDATE SCHEMA.records SET record = record || '!'::bytea");
 
   async function open(isPooled = false) {
     const settings = server().settings('postgres', { schema, poolSize: 1, isPooled });

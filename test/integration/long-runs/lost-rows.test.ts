@@ -43,7 +43,7 @@ it('a stray DELETE in one database costs no key, and a refill repairs it', async
   // Both leave the marker's row, whose sequence is 0. Without it, see replaced-records.test.ts.
   for (const statement of ['sequence % 3 = 1', 'sequence > 0'].map((rows) => `DELETE FROM us.records WHERE ${rows}`)) {
     await admin.sync({});
-    await server.query(statement);
+    await server.damage(statement);
     expect(await count('us-1', 'eventual')).toBeLessThan(KEYS);
     await expect.poll(() => count('us-1', 'strong', 'strong')).toBe(KEYS);
     await admin.sync({});

@@ -455,6 +455,7 @@ describe('a database that lost its last transaction', () => {
     ]);
     const { schema } = server.settings(name);
     await withClient(async (client) => {
+      await client.query('SET session_replication_role = replica');
       await client.query(`DELETE FROM "${schema}".turns WHERE version = ${lost.version}`);
       await client.query(`DELETE FROM "${schema}".records WHERE sequence = ${lost.sequence}`);
     });

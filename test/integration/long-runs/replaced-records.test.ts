@@ -58,7 +58,7 @@ async function untilRemoved(schema: string): Promise<void> {
 function restore(schema: string, tables: readonly string[]): Promise<unknown> {
   const restoreOne = (table: string): string =>
     `DELETE FROM ${schema}.${table}; INSERT INTO ${schema}.${table} TABLE ${schema}.old_${table}`;
-  return server.query(tables.map(restoreOne).join('; '));
+  return server.damage(tables.map(restoreOne).join('; '));
 }
 
 it('tells a whole dump from a restored or emptied table, under two nodes, and a refill repairs the table', async () => {
@@ -72,7 +72,7 @@ it('tells a whole dump from a restored or emptied table, under two nodes, and a 
   await eu.increment('n', 100);
   await expectEverywhere(cluster, 'n', 100);
   await dumpAndDelete(cluster, 'shared');
-  const faults = [() => restore('shared', ['records']), () => server.query('TRUNCATE shared.records')];
+  const faults = [() => restore('shared', ['records']), () => server.damage('TRUNCATE shared.records')];
   for (const [at, fault] of faults.entries()) {
     await fault();
     await eu.increment('n', 1);
@@ -108,13 +108,13 @@ it('the only store of a cluster goes on with its rows, also after a restart', as
   await expectEverywhere(cluster, 'gone', 'old');
 
   // An emptied table stays empty, so that a dump of it can be loaded.
-  await server.query('CREATE TABLE alone.dump AS TABLE alone.records; TRUNCATE alone.records');
+  await server.damage('CREATE TABLE alone.dump AS TABLE alone.records; TRUNCATE alone.records');
   // Until the node has recorded the mismatch, loading this whole dump would simply end it.
   const { id } = (await cluster.client('us-1').health()).store;
   const notes = async () => JSON.stringify(await server.query('SELECT notes FROM alone.notes'));
   await expect.poll(notes).toMatch(new RegExp(`${MISMATCH_METADATA}\\W+${id}`));
   await cluster.process('us-1').stop();
-  await server.query('INSERT INTO alone.records TABLE alone.dump');
+  await server.damage('INSERT INTO alone.records TABLE alone.dump');
   await cluster.start('us-1');
   await cluster.client('us-1').keepRows('us-1');
   await expectStates(cluster, ['serving']);
@@ -140,7 +140,7 @@ it('status shows a row that a stray INSERT has brought back, and drop-restored e
   await dumpAndDelete(cluster, 'stray');
   // A tombstone that is left there would delete the restored row again.
   await untilRemoved('stray_eu');
-  await server.query('INSERT INTO stray.records TABLE stray.old_records ON CONFLICT DO NOTHING');
+  await server.damage('INSERT INTO stray.records TABLE stray.old_records ON CONFLICT DO NOTHING');
   const status = async (): Promise<string> => {
     await cluster.client('us-1').sync({});
     return (await meridian(cluster, 'eu-1', 'status')).stdout;

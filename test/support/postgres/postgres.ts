@@ -107,6 +107,11 @@ export class PostgresServer {
     }
   }
 
+  /** Runs statements with triggers off, to damage a store's records in spite of their write guard. */
+  async damage(statements: string, database = 'postgres'): Promise<void> {
+    await this.query(`SET session_replication_role = replica; ${statements}`, database);
+  }
+
   /** A fast shutdown: closes sessions and rolls back transactions. */
   stop(): Promise<void> {
     return this.#server.stop();

@@ -47,6 +47,11 @@ export async function queryCitusWorker(
   return rows[0]?.[0] as string | undefined;
 }
 
+/** Whether the database has the extension, whether or not the store's schema is distributed. */
+export async function hasCitus(client: Client): Promise<boolean> {
+  return (await client.query("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = 'citus'")).rows.length > 0;
+}
+
 const INSUFFICIENT_PRIVILEGE = '42501';
 const ROLE_ADVICE =
   'Citus does not copy a role to its workers if the role is older than the extension, or was created in another database. ' +
@@ -58,14 +63,11 @@ const ROLE_ADVICE =
  */
 export async function withCitusRoleAdvice(client: Client, failure: PostgresFailure): Promise<PostgresFailure> {
   if (failure.code !== INSUFFICIENT_PRIVILEGE && !/role ".*" does not exist/.test(failure.message)) return failure;
-  const hasCitus = await client
+  const isOnCitus = await client
     .query('ROLLBACK')
-    .then(() => client.query("SELECT 1 FROM pg_catalog.pg_extension WHERE extname = 'citus'"))
-    .then(
-      ({ rows }) => rows.length > 0,
-      () => false,
-    );
-  return hasCitus
+    .then(() => hasCitus(client))
+    .catch(() => false);
+  return isOnCitus
     ? new PostgresFailure('refused', `${failure.message}. ${ROLE_ADVICE}`, INSUFFICIENT_PRIVILEGE)
     : failure;
 }

@@ -50,7 +50,7 @@ function isProgrammingError(error: unknown): boolean {
 /** An upsert's error if its table lacks the unique index. `pg_restore --table` does not restore indexes. */
 const NO_MATCHING_CONSTRAINT = '42P10';
 const MISSING_KEY_REASON =
-  'a table has lost its primary key, as after "pg_restore --clean --table"; restore its indexes with "pg_restore --section=post-data"';
+  'a table has lost its primary key, as after "pg_restore --clean --table"; restore its indexes as the runbook "A table was emptied or restored alone" says';
 
 function serverFailure({ code = '', message }: DatabaseError): PostgresFailure {
   const isRedacted = REDACTED_CLASSES.has(code.slice(0, 2));

@@ -23,6 +23,7 @@ import { openPostgresDatabase } from './postgres-database.ts';
 import { PROCESS_ID, type Reply, ScriptedServer } from './scripted-server.testing.ts';
 import { PAUSE_MS_MAX, type PostgresSettings } from './settings.ts';
 import { BEGIN, COMMIT, DETECT_EXTERNAL_STORAGE, ROLLBACK, SAFEGUARDS, statementsFor } from './statements.ts';
+import { HAS_GUARD } from './write-guard.ts';
 
 const SQL = statementsFor('shop');
 const LATEST = { id: 'us.old' as StoreId, version: 5, transaction: 'fifth' };
@@ -59,6 +60,7 @@ function usualServer(): ScriptedServer {
     .on('information_schema', [[1]])
     .on('name FROM "shop".migrations', [['0001_store_turns_records']])
     .on('name FROM "shop".additions', [['0001_dead_rows']])
+    .on(HAS_GUARD, [[1]])
     .on(SQL.readName, [['us']])
     .on(SQL.readState, stateAt(5));
 }
@@ -84,6 +86,19 @@ async function open(server = usualServer(), more: Partial<PostgresSettings> = {}
 }
 
 describe('opening a database', () => {
+  it.each<[string, string, Reply]>([
+    ['Citus', 'pg_catalog.pg_extension', [[1]]],
+    ['CockroachDB', 'version()', [['CockroachDB CCL v25.2.0']]],
+  ])('installs no write guard on %s, and says so', async (_engine, query, reply) => {
+    const server = usualServer()
+      .on(HAS_GUARD, [])
+      .on(query, reply)
+      .on(' AS found', [['read committed']]);
+    const { database } = await open(server);
+    expect(server.got('CREATE')).toEqual([]);
+    expect(database.warnings).toEqual([{ text: expect.stringContaining('this engine cannot prevent it') }]);
+  });
+
   it('waits for a server that is starting, and defines nothing in a schema that is up to date', async () => {
     const { server, database } = await open(usualServer().on('version()', { error: '57P03' }, []));
     expect(database).toMatchObject({ isNew: false, state: { ...LATEST, sequence: 9 } });
@@ -162,7 +177,9 @@ describe('an open database', () => {
     const settings = `pg_is_in_recovery(),pg_catalog.set_config('statement_timeout', '600000', true)`;
     await write();
     await database.readState(LATEST);
-    expect(server.got(settings), 'for the migration, the inspection, the write and the read').toHaveLength(4);
+    expect(server.got(settings), 'for the migration, the guard, two inspections, the write and the read').toHaveLength(
+      6,
+    );
     expect(server.heard.filter(({ name, text }) => name !== '' || /^SET (?!LOCAL)/.test(text))).toEqual([]);
     server.on(settings, [['t']]);
     await expect(database.readState(LATEST)).rejects.toThrow('standby');

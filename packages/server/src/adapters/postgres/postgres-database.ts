@@ -22,6 +22,7 @@ import { OPEN_MS, type PostgresSettings, RETRY_MS, TRANSACTIONS_KEPT } from './s
 import { statementsFor } from './statements.ts';
 import { measureStore } from './store-size.ts';
 import { PostgresTransactions } from './transactions.ts';
+import { installWriteGuard } from './write-guard.ts';
 
 export interface PostgresDatabaseOptions extends Omit<OpeningOptions, 'crashSafety' | 'connections'> {
   readonly settings: PostgresSettings;
@@ -88,12 +89,12 @@ export async function openPostgresDatabase(options: PostgresDatabaseOptions): Pr
   const reads = new PostgresReads(dependencies);
   // Finds the deleted and expired rows for garbage collection.
   const deadRows = new DeadRowIndex(reads, statements.deadIndex);
-  const inspection = new ServerSetupMonitor(reads, settings.schema, clock);
   // `Presence` registers this node in the database, so that nodes of other clusters can see that the store is in use.
   const presence = user && new Presence({ connections, reads, clock }, user);
   // A store that another cluster is using must not be taken over.
   if (user?.takesOver(opening.state.notes)) await presence?.rejectOtherClusters().catch(abort);
   await presence?.renewIfDue();
+  const inspection = new ServerSetupMonitor(reads, settings.schema, clock, await installWriteGuard(connections));
   await inspection.runIfDue();
   let closing: Promise<void> | undefined;
 

@@ -1,4 +1,4 @@
-// Periodically checks the PostgreSQL server's replication and Citus setup, and produces warnings for operators.
+// Periodically checks the PostgreSQL server's replication, write guard and Citus setup, and produces warnings for operators.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { DatabaseWarning } from '../../ports/store.ts';
@@ -6,6 +6,7 @@ import { isDistributed, queryCitusWorker } from './citus.ts';
 import { PostgresFailure } from './failures.ts';
 import type { PostgresReads } from './reads.ts';
 import { namedStatement } from './statement.ts';
+import { HAS_GUARD } from './write-guard.ts';
 
 const CHECK_INTERVAL_MS = 10_000;
 /** The longer pause after the database has rejected the query, because it will probably always do so. */
@@ -44,20 +45,28 @@ const SETUP = namedStatement(
 
 /** Checks the server's setup repeatedly, because operators and Patroni change it while nodes run. */
 export class ServerSetupMonitor {
-  /** Each text is shown after the node's name, so "its" refers to the node. */
-  warnings: readonly DatabaseWarning[] = [];
   /** Whether the schema is on a Citus worker. */
   isDistributed = false;
   readonly #reads: PostgresReads;
   readonly #schema: string;
   readonly #clock: Clock;
+  readonly #unguarded: DatabaseWarning;
+  #isGuarded = true;
+  #serverWarnings: readonly DatabaseWarning[] = [];
   #dueAtMs = Number.NEGATIVE_INFINITY;
   #runningCheck: Promise<void> | undefined;
 
-  constructor(reads: PostgresReads, schema: string, clock: Clock) {
+  /** `unguarded` is the warning for a schema without the write guard. */
+  constructor(reads: PostgresReads, schema: string, clock: Clock, unguarded: DatabaseWarning) {
     this.#reads = reads;
     this.#schema = schema;
     this.#clock = clock;
+    this.#unguarded = unguarded;
+  }
+
+  /** Each text is shown after the node's name, so "its" refers to the node. */
+  get warnings(): readonly DatabaseWarning[] {
+    return this.#isGuarded ? this.#serverWarnings : [...this.#serverWarnings, this.#unguarded];
   }
 
   /** Never rejects: after a failure, the previous result is kept. */
@@ -73,11 +82,13 @@ export class ServerSetupMonitor {
   }
 
   async #inspect(): Promise<void> {
+    // First, because other engines reject the next query.
+    this.#isGuarded = (await this.#reads.run(HAS_GUARD, this.#schema)).length > 0;
     const server = parseSetup((await this.#reads.run(SETUP))[0]?.[0]);
     const { citusRecoveryMs } = server;
     this.isDistributed = citusRecoveryMs !== null && (await isDistributed(this.#reads, this.#schema));
     const citusWarnings = citusRecoveryMs === null ? [] : await this.#citusWarnings(citusRecoveryMs);
-    this.warnings = [...standbyWarnings('database', server), ...citusWarnings];
+    this.#serverWarnings = [...standbyWarnings('database', server), ...citusWarnings];
   }
 
   async #citusWarnings(recoveryMs: number): Promise<readonly DatabaseWarning[]> {
