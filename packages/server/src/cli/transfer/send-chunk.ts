@@ -122,15 +122,18 @@ async function attemptRows(client: MeridianClient, rows: readonly PositionedRow[
 
 /** Returns one result per row. */
 async function sendRows(client: MeridianClient, rows: readonly PositionedRow[]): Promise<readonly BatchResult[]> {
-  const results = [...(await client.batchTexts(rows.map((row) => row.operation)))];
-  if (results.length !== rows.length)
+  const send = (operations: readonly string[]) => sendBatch(client, operations);
+  return sendSiblings(rows, await send(rows.map((row) => row.operation)), send);
+}
+
+async function sendBatch(client: MeridianClient, operations: readonly string[]): Promise<readonly BatchResult[]> {
+  const results = await client.batchTexts(operations);
+  if (results.length !== operations.length)
     throw new MeridianRequestError(
       200,
       'NOT_MERIDIAN',
       'The number of results in the response differs from the number of operations in the batch. Check that --endpoint points to a Meridian node.',
     );
-  for (const [at, row] of rows.entries())
-    if (row.siblings) results[at] = await sendSiblings(client, row, results[at] as BatchResult);
   return results;
 }
 

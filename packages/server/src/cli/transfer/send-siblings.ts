@@ -1,7 +1,6 @@
 // Gives an imported key its concurrent values, with ordinary puts, so that an import needs only the permission to write.
 
 import type { BatchResult } from '@meridian/client/api/types';
-import type { MeridianClient } from '@meridian/client/client';
 import type { ImportRow } from './row.ts';
 
 const STRONG_NAMESPACE: BatchResult = {
@@ -11,27 +10,49 @@ const STRONG_NAMESPACE: BatchResult = {
     'A strong namespace holds one value per key, so only the first of the "siblings" was written. Merge them into "value", and remove "siblings".',
 };
 
+/** Yields a row's remaining operations, is given the result of each, and returns the result of the whole row. */
+type RowSteps = Generator<string, BatchResult, BatchResult>;
+
 /**
- * Completes a row whose first put had this result, and returns the result of the whole row. That put replaced whatever
- * the key held. Each value is now written with its context, so they all replace that put, and not each other. The winner
- * is written last, because the latest value wins. After a failure, the whole row can be sent again.
+ * Completes the rows whose first puts had these results, and returns the result of each whole row. A batch has one
+ * value per row, because all values of a key may exceed its size. After a failure, a whole row can be sent again.
  */
-export async function sendSiblings(client: MeridianClient, row: ImportRow, first: BatchResult): Promise<BatchResult> {
+export async function sendSiblings(
+  rows: readonly ImportRow[],
+  firstResults: readonly BatchResult[],
+  send: (operations: readonly string[]) => Promise<readonly BatchResult[]>,
+): Promise<readonly BatchResult[]> {
+  const results = [...firstResults];
+  let unfinished = rows.flatMap((row, at) =>
+    row.siblings ? { at, steps: stepsOf(row, results[at] as BatchResult) } : [],
+  );
+  for (;;) {
+    const round = unfinished.flatMap(({ at, steps }) => {
+      const step = steps.next(results[at] as BatchResult);
+      if (!step.done) return { at, steps, operation: step.value };
+      results[at] = step.value;
+      return [];
+    });
+    if (round.length === 0) return results;
+    const roundResults = await send(round.map(({ operation }) => operation));
+    for (const [index, { at }] of round.entries()) results[at] = roundResults[index] as BatchResult;
+    unfinished = round;
+  }
+}
+
+/**
+ * The first put has replaced whatever the key held. Each value is now written with its context, so they all replace
+ * that put, and not each other. The winner is written last, because the latest value wins.
+ */
+function* stepsOf(row: ImportRow, first: BatchResult): RowSteps {
   const [next, ...others] = row.siblings ?? [];
   if (next === undefined) return first;
-  if (first.reason === 'expired')
-    return sendSiblings(client, { ...row, operation: next, siblings: others }, await send(client, next));
+  if (first.reason === 'expired') return yield* stepsOf({ ...row, operation: next, siblings: others }, yield next);
   if (first.status >= 400) return first;
   if (first.version !== undefined) return STRONG_NAMESPACE;
   for (const operation of [row.operation, next, ...others].toReversed()) {
-    // One request per value, because together they may exceed the size of a batch.
-    const result = await send(client, `{"context":${JSON.stringify(first.context)},${operation.slice(1)}`);
+    const result = yield `{"context":${JSON.stringify(first.context)},${operation.slice(1)}`;
     if (result.status >= 400 && result.reason !== 'expired') return result;
   }
   return first;
-}
-
-async function send(client: MeridianClient, operation: string): Promise<BatchResult> {
-  const [result = { status: 500 }] = await client.batchTexts([operation]);
-  return result;
 }

@@ -33,6 +33,13 @@ describe('a key with concurrent values', () => {
     expect((await new MeridianClient({ endpoint: node.endpoint }).get('cart'))?.siblings).toHaveLength(3);
   });
 
+  it('shares its requests with other rows', async () => {
+    const rows = [rowOf(VALUES.slice(1), 'a'), '{"key":"b","value":1,"ttl":null}\n', ROW].join('');
+    await node.run('import', { stdin: rows });
+    expect(node.requests.filter(({ path }) => path.includes('/batch'))).toHaveLength(1 + VALUES.length);
+    expect(await exported()).toBe(rows);
+  });
+
   it('keeps them in the output of list, and under a prefix', async () => {
     await node.run('import', { stdin: rowOf(VALUES.slice(1)) });
     await node.run('import --prefix copy:', { stdin: (await node.run('list --values --json')).out });
