@@ -25,6 +25,11 @@ interface Break {
 /** What the last release documented, and no longer works by intention. */
 export const BREAKS: readonly Break[] = [
   {
+    pin: 'HTTP API',
+    difference: 'GET /admin/machine: the answer 200 no longer has the field "emptyNodesWait"',
+    changelog: '`GET /admin/machine` no longer reports it',
+  },
+  {
     pin: 'HTTP program',
     difference: 'overwrites a merge in its region with a put that has `refuse`',
     changelog: 'gets `412` after a merge in its region',

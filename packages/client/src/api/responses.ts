@@ -269,8 +269,6 @@ export interface MachineFigures {
   readonly openFilesMax: number | null;
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
-  /** Whether the cluster file sets `emptyNodesWait`. */
-  readonly emptyNodesWait: boolean;
   /** Redis commands that ran non-atomically, in several parts. */
   readonly nonAtomic: readonly {
     readonly namespace: string;

@@ -71,7 +71,6 @@ export interface ClusterFile {
   /** An absolute path. */
   readonly secretFile: string;
   readonly regions: readonly ClusterRegion[];
-  readonly emptyNodesWaitFromMs: 0;
   /** Round-trip times to emulate between regions, in milliseconds, keyed by `linkName`. */
   readonly wanRttMs: ReadonlyMap<string, number>;
   /** The regions whose nodes may relay connections for other nodes. `undefined`: all. */
@@ -119,7 +118,6 @@ export function parseClusterFile(path: string, text: string): ClusterFile {
     cluster: clusterDocument.cluster,
     secretFile: resolve(directory, clusterDocument.secretFile),
     regions,
-    emptyNodesWaitFromMs: 0,
     wanRttMs: indexByLinkName(clusterDocument.wan?.rtt ?? {}),
     relayRegions: clusterDocument.links?.relayRegions,
     bulkMbitMax: clusterDocument.links?.bulkMbitMax,

@@ -11,7 +11,6 @@ export const QUIET_MACHINE: Machine = {
     openFilesMax: null,
     certificateExpiresAtMs: null,
     hasAlertWebhook: false,
-    emptyNodesWait: false,
     files: { settings: '', secret: '', layout: '' },
   }),
   sendTestAlert: async () => 'the cluster file has no alerts.webhook',

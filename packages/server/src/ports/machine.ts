@@ -55,8 +55,6 @@ export interface MachineStats {
   /** The earliest expiry among the node's certificates. */
   readonly certificateExpiresAtMs: number | null;
   readonly hasAlertWebhook: boolean;
-  /** Whether the cluster file makes a node that starts with an empty store wait for its cluster. */
-  readonly emptyNodesWait: boolean;
   /**
    * Digests of the settings and the secret with which the node runs, and of the layout currently in its cluster file.
    */

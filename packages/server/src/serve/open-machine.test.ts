@@ -44,7 +44,6 @@ describe('a node tells its operator', () => {
     expect(await machine.stats()).toMatchObject({
       certificateExpiresAtMs: 5,
       hasAlertWebhook: false,
-      emptyNodesWait: true,
       files: { layout: grown.digests.layout },
     });
   });

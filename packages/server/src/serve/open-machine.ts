@@ -49,7 +49,6 @@ export function openMachine({ clusterFile, secrets, nodeEntry, tls, tokenExpirie
         ...(await openFileStats()),
         certificateExpiresAtMs: certificateExpiries ? Math.min(...certificateExpiries) : null,
         hasAlertWebhook: webhook !== undefined,
-        emptyNodesWait: clusterFile.emptyNodesWaitFromMs !== undefined,
         files: {
           settings: clusterFile.digests.settings,
           secret: digestOfSecrets(secrets),

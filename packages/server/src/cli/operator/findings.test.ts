@@ -91,14 +91,9 @@ it.each([
   expect([finding?.verdict, ...Object.values(finding ?? {}).slice(2)].join(' ')).toMatch(text);
 });
 
-it('does not advise the only store of a cluster to wait for peers', () => {
-  expect(complaintsAbout({ machine: { emptyNodesWait: false }, zones: ['a'] })).not.toContain('new disks');
-});
-
-it('judges new disks, but no idle cores, if the layout cannot be read', () => {
-  const machine = { emptyNodesWait: false, cpu: { cores: 16, idleCores: 15, busyShare: 1 } };
+it('judges no idle cores if the layout cannot be read', () => {
+  const machine = { cpu: { cores: 16, idleCores: 15, busyShare: 1 } };
   const complaints = complaintsAbout({ machine, cluster: { agreed: 'forbidden' } });
-  expect(complaints).toContain('new disks: advice');
   expect(complaints).not.toMatch(/cpu/i);
 });
 
@@ -131,7 +126,6 @@ it.each<[string, Change]>([
   ['zones: advice', { zones: [undefined, undefined, undefined] }],
   ['survival: advice', { zones: ['a', 'a', 'b'] }],
   ['zones: advice, survival: advice', { zones: ['a', 'a', 'a', 'a'], hosts: ['x', 'x', 'y', 'z'] }],
-  ['new disks: advice', { machine: { emptyNodesWait: false } }],
   ['alerts: advice', { machine: { hasAlertWebhook: false } }],
 ])('finds only "%s" for %j', (complaint, change) => {
   expect(complaintsAbout(change)).toBe(complaint);

@@ -410,19 +410,6 @@ function atomicityFindings({ nodes, agreed }: Examination): readonly CheckResult
   });
 }
 
-/** Recommends `emptyNodesWait`, which makes a node with an empty disk wait for a peer before it serves. */
-function emptyNodeFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
-  const nodesThatDoNotWait = nodes.filter(({ machine }) => machine?.emptyNodesWait === false);
-  const isOneStore = typeof agreed !== 'string' && agreed.layout.regions.flatMap(({ stores }) => stores).length === 1;
-  if (nodesThatDoNotWait.length === 0 || isOneStore) return [];
-  return [
-    advice(
-      `if started with an empty disk while no peer is reachable, ${namesOf(nodesThatDoNotWait)} would report existing keys as missing`,
-      'Add "emptyNodesWait: true" to the cluster file.',
-    ),
-  ];
-}
-
 function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('alerts are sent to a webhook; test it with --test-alert')];
@@ -446,7 +433,6 @@ const CHECKS = {
   certificates: certificateFindings,
   access: accessFindings,
   backups: backupFindings,
-  'new disks': emptyNodeFindings,
   zones: zoneFindings,
   survival: survivalFindings,
   latency: latencyFindings,

@@ -29,7 +29,6 @@ const MachineMetrics = model('MachineFigures', {
   openFilesMax: NullableNumber,
   certificateExpiresAtMs: NullableNumber,
   hasAlertWebhook: Type.Boolean(),
-  emptyNodesWait: Type.Boolean({ description: 'Whether the cluster file sets `emptyNodesWait`.' }),
   nonAtomic: Type.Array(NonAtomicCommandCount, {
     description: 'Redis commands that ran non-atomically, in several parts.',
   }),

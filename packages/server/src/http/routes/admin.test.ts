@@ -28,18 +28,20 @@ describe('/health', () => {
   it('returns 503 with the same body if the node should not get requests', async () => {
     const { status } = opened.service;
     status.isReady = () => false;
+    status.isReadyWithData = () => false;
     expect((await get('/health/')).statusCode).toBe(503);
     expect((await get('/health/')).json().node).toBe('us-east-1');
     expect((await get('/health/ready/')).statusCode).toBe(503);
     expect((await get('/health/ready')).json()).toEqual({ status: 'unavailable' });
     expect((await get('/health/live')).statusCode).toBe(200);
     status.isReady = () => true;
+    status.isReadyWithData = () => true;
     expect((await get('/health/ready')).statusCode).toBe(200);
     expect((await get('/health/ready?data')).statusCode).toBe(200);
     status.isReadyWithData = () => false;
     expect((await get('/health/ready?data=0')).statusCode).toBe(200);
     expect((await get('/health/ready?data=no')).json().detail).toContain('one of "", true');
-    for (const [query, code] of Object.entries({ '': 200, '?data': 503, '?data=true': 503, '?data=false': 200 }))
+    for (const [query, code] of Object.entries({ '': 503, '?data': 503, '?data=true': 503, '?data=false': 200 }))
       expect((await get(`/health/ready${query}`)).statusCode, query).toBe(code);
     await opened.node.onCluster(async (cluster) => {
       cluster.crash('eu-central-1');
