@@ -8,6 +8,7 @@ import { runMix } from '../../chaos/run-mix.ts';
 import { releasedClient, releasedProgram } from '../../released/program.ts';
 import { NEWEST } from '../../released/releases.ts';
 import { newCluster } from '../../support/cluster.ts';
+import { runMeridian } from '../../support/meridian-process.ts';
 import { storeIn } from '../../support/postgres/databases.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { callDuring, EVENTUAL, STRONG } from '../../uptime/application.ts';
@@ -72,4 +73,17 @@ it(`fails no call of this client or that of ${NEWEST} in an upgrade, a rollback,
     expect({ prefix, errors, wrongResults }).toEqual({ prefix, errors: [], wrongResults: [] });
     expect([...tallies].filter(([, { succeeded }]) => succeeded === 0)).toEqual([]);
   }
+});
+
+it(`does not report the upgrade as finished through a node that still runs ${NEWEST}`, async () => {
+  const cluster = await newCluster({ us: ['us-1'], eu: ['eu-1'] });
+  onTestFinished(() => cluster.remove());
+  await cluster.startAll({ executable: await releasedProgram(NEWEST) });
+  const finish = () =>
+    runMeridian(['upgrade', 'finish', '--endpoint', cluster.url('us-1')], { folder: cluster.directory });
+  expect((await finish()).code).toBe(0);
+  await cluster.process('eu-1').stop();
+  await cluster.start('eu-1');
+  await cluster.waitUntilConnected();
+  expect(await finish()).toMatchObject({ code: 4, stderr: [expect.stringContaining(`us-1 runs ${NEWEST}`)] });
 });

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import { SettingError } from '../../config/setting-error.ts';
 
 /** Describes what `parseTtlSeconds` accepts, for messages. */
-export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d, or null for never';
+export const TTL_FORMS = 'seconds, a time such as 5m, 12h or 7d (in whole seconds), or null for never';
 
 /** Returns whole seconds, `null` for a value that never expires, or `undefined` if the text is not a valid TTL. */
 export function parseTtlSeconds(text: string): number | null | undefined {

@@ -2,6 +2,7 @@
 
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
 import { printOutcome } from '../output/results.ts';
 
@@ -12,6 +13,16 @@ export async function finish(flags: ClientFlags & ConfirmFlags, dependencies: De
   });
   await withClient(flags, dependencies, async (client) => {
     const upgrade = await client.finishUpgrade();
+    if (upgrade.version !== dependencies.version) {
+      // A node of the previous release knows only of the upgrade to its own version.
+      const { node, peers } = await client.health();
+      if (peers.some(({ version }) => version === dependencies.version))
+        throw new CommandFailure(
+          EXIT.conflict,
+          `The upgrade to ${dependencies.version} is not finished: ${node} runs ${upgrade.version}. Upgrade every node first.`,
+          { code: 'UPGRADE_NOT_READY' },
+        );
+    }
     const line = `Finished the upgrade to ${upgrade.version}. Nodes can no longer be rolled back to the previous release.`;
     await printOutcome(line, upgrade, flags, dependencies);
   });

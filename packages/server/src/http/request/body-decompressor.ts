@@ -63,8 +63,7 @@ function decompressionError(
         bytesMax,
       },
     );
-  const form = coding === 'gzip' ? 'compressed with gzip' : 'a single zstd frame';
   return invalidBody(
-    `The body is corrupt, or not ${form}, as its "Content-Encoding" says. Compress it again, or send it uncompressed without that header.`,
+    `The body is corrupt, or not compressed with ${coding}, as its "Content-Encoding" says. Compress it again, or send it uncompressed without that header.`,
   );
 }

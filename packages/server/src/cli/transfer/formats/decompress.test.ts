@@ -26,7 +26,7 @@ it('reads all frames of zstd, wherever the pieces end', async () => {
   // The first piece is as long as the part in which the format is detected, so the decoder gets each later byte alone.
   const skipped = Buffer.concat([Buffer.from('5e2a4d1800000100', 'hex'), Buffer.alloc(65_536)]);
   const bytes = Array.from(ALL, (byte) => Uint8Array.of(byte));
-  expect(CONTENT.equals(await read(Buffer.concat([zstdCompressSync(''), skipped]), ...bytes))).toBe(true);
+  expect(CONTENT.equals(await read(skipped, ...bytes))).toBe(true);
 });
 
 it('rejects a frame that is cut anywhere, and data that is not a frame', async () => {

@@ -25,7 +25,7 @@ export async function decompressed(
   name: string,
 ): Promise<PeekedInput & { readonly unpack: string }> {
   let peeked = await peek(stream, HEAD_BYTES, beginsWithRow);
-  const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : startsWith(peeked.head, ZSTD) ? 'zstd -cd' : '';
+  const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : isZstd(peeked.head) ? 'zstd -cd' : '';
   for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head)) {
     peeked = await peek(decodeStream(peeked.bytes, decoder, name), HEAD_BYTES, beginsWithRow);
   }
@@ -40,9 +40,12 @@ function beginsWithRow(head: Buffer): boolean {
 
 function decoderFor(head: Buffer): Transform | undefined {
   if (startsWith(head, GZIP)) return zlib.createGunzip({ chunkSize: CHUNK_BYTES });
-  return startsWith(head, ZSTD)
-    ? zlib.createZstdDecompress({ chunkSize: CHUNK_BYTES, rejectGarbageAfterEnd: true })
-    : undefined;
+  return isZstd(head) ? zlib.createZstdDecompress({ chunkSize: CHUNK_BYTES, rejectGarbageAfterEnd: true }) : undefined;
+}
+
+/** `pzstd` begins its files with a skippable frame, which has one of 16 magic numbers (RFC 8878, 3.1.2). */
+function isZstd(head: Buffer): boolean {
+  return startsWith(head, ZSTD) || (head.length >= 4 && head.readUInt32LE() >>> 4 === 0x184d2a5);
 }
 
 export function startsWith(head: Buffer, signature: Uint8Array): boolean {
