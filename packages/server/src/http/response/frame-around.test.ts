@@ -1,5 +1,6 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
+import { decompress } from 'fzstd';
 import { expect, it } from 'vitest';
 import { wrapZstdFrame } from './frame-around.ts';
 
@@ -9,7 +10,7 @@ const anyContent = fc
   .map((pieces) => Buffer.concat(pieces.map(([piece, times]) => Buffer.alloc(piece.length * times, piece))));
 const anyText = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
 
-it('puts texts around the content of any frame', async () => {
+it('puts texts around the content of any frame, as two decoders agree', async () => {
   const settings = fc.tuple(fc.constantFrom(1, 3, 7), fc.boolean(), fc.boolean());
   await fc.assert(
     fc.property(anyText, anyContent, anyText, settings, (before, content, after, [level, hasSize, isChecked]) => {
@@ -23,6 +24,7 @@ it('puts texts around the content of any frame', async () => {
       const frame = Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part, 'latin1') : part)));
       const expected = Buffer.concat([before, content, after]);
       expect(expected.equals(zstdDecompressSync(frame))).toBe(true);
+      expect(expected.equals(decompress(frame))).toBe(true);
     }),
     { numRuns: 150 },
   );
