@@ -32,5 +32,5 @@ export interface TransportContext {
   /** How to dial a peer that is not connected. */
   firstEncryption(): Encryption;
   /** Counts and logs an inbound connection that was closed before the nodes' handshake began. */
-  onRejectedEarly(remote: string, fault: PeerFault, reason: string): void;
+  readonly onRejectedEarly: (remote: string, fault: PeerFault, reason: string) => void;
 }
