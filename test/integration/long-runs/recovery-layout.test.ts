@@ -38,7 +38,8 @@ describe.each([1, 3])('with %i replicas', (replicas) => {
     await play.stop('eu-1');
     writeFileSync(play.cluster.file, right.replace('"name":"eu-1"', '$&,"capacity":2'));
     await play.start('eu-1');
-    await expect(play.client('eu-1', 'carts').get('cart:7')).rejects.toMatchObject({ status: 503 });
+    await expect.poll(async () => (await play.client().layout()).differingNodes, { timeout: 30_000 }).toEqual(['eu-1']);
+    await play.client('eu-1', 'carts').get('cart:7');
     await play.stop('eu-1');
     writeFileSync(play.cluster.file, right);
     await play.start('eu-1');

@@ -22,10 +22,10 @@ fixtures:
     parsedIn: [server/src/node/store/bootstrap/source-claims.ts]
     note: source-claims
     json: '{"eu-1.a":[["us-1.a",7]]}'
-  former-layout:
-    parsedIn: [server/src/node/store/old-copies.ts]
-    note: former-layout
-    json: '[{"name":"us","stores":[{"name":"us-1","region":"us","capacity":2,"correction":1.5,"joined":2,"zone":"a"}],"formerStores":[{"name":"us-2","region":"us","capacity":1,"left":2}]}]'
+  last-layout:
+    parsedIn: [server/src/node/store/metadata/last-layout-entry.ts]
+    note: last-layout
+    json: '[{"name":"us","stores":[{"name":"us-1","region":"us","capacity":2,"correction":1.5,"joined":2,"zone":"a"}],"formerStores":[{"name":"us-2","region":"us","capacity":1,"left":2}],"latitude":1,"longitude":2,"nodes":[{"name":"us-1","region":"us","store":"us-1","http":"a:1","peer":"a:2"}]}]'
   removed:
     parsedIn: [server/src/node/store/metadata/removed-summaries.ts]
     note: removed/shop.1

@@ -1,6 +1,6 @@
 import type { NamespaceId, NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
-import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
+import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { END_LEASE, LEASE, type LeaseCall } from '@meridian/core/protocol/calls';
 import {
@@ -14,12 +14,11 @@ import { Upgrade } from '@meridian/server/node/cluster/upgrade';
 import { loadOwnWrites, recordOwnWrites } from '@meridian/server/node/store/bootstrap/own-writes';
 import { entriesForSourceClaims, readSourceClaims } from '@meridian/server/node/store/bootstrap/source-claims';
 import { loadSavedChunks, type SavedNamespace, saveChunks } from '@meridian/server/node/store/chunks/saved-chunks';
-import type { NodeContext } from '@meridian/server/node/store/context';
 import { SILENT_LOG, storedKey, stub } from '@meridian/server/node/store/context.testing';
 import { type Accusation, openAccusations, saveAccusation } from '@meridian/server/node/store/losses/accusations';
 import { isFenced, Losses } from '@meridian/server/node/store/losses/losses';
+import { readLastLayout, recordLastLayout } from '@meridian/server/node/store/metadata/last-layout-entry';
 import { type RemovalSummary, RemovedSummaries } from '@meridian/server/node/store/metadata/removed-summaries';
-import { OldCopies } from '@meridian/server/node/store/old-copies';
 import { onStore } from '@meridian/server/node/store/store.testing';
 import { SharedGrants } from '@meridian/server/node/strong/registers/leases/shared-grants';
 import { parseSalvage, SALVAGE_METADATA, type Salvage, type Store } from '@meridian/server/ports/store';
@@ -101,18 +100,19 @@ it('an accusation is read and written', () =>
     expect(openAccusations(stub({ peers, store: accuser }))).toEqual([accusation]);
   }));
 
-it('the layout before an offline change is read and written', () =>
+it('the layout of the last start is read and written', () =>
   onStore(async ({ store }) => {
-    const context = stub<NodeContext>({ bootstrap: { isBootstrappedUnder: () => true } });
-    const oldCopies = new OldCopies({ ...context, store });
-    const region = stub<PlacedRegion>({
+    const region = stub<LayoutRegion>({
       name: 'us',
       stores: [{ name: 'us-1', region: 'us', capacity: 2, correction: 1.5, joined: 2, zone: 'a' }],
       formerStores: [{ name: 'us-2', region: 'us', capacity: 1, left: 2 }],
+      latitude: 1,
+      longitude: 2,
+      nodes: [{ name: 'us-1', region: 'us', store: 'us-1', http: 'a:1', peer: 'a:2' }],
     });
-    await oldCopies.recordFormerLayout([region]);
-    expectNote(store, 'former-layout');
-    expect(oldCopies.formerLayout).toEqual([region]);
+    await recordLastLayout(store, [region]);
+    expectNote(store, 'last-layout');
+    expect(readLastLayout(store)).toEqual([region]);
   }));
 
 it('the summary of removed records is read and written', () =>

@@ -1,8 +1,12 @@
+import { buildLayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
+import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Layout, LayoutNode, Placement } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import type { Voting } from '@meridian/core/cluster/placement/voters';
+import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import { layoutOf, optionsOf, type Regions, TestCluster } from '@meridian/server/node/cluster.testing';
+import type { LayoutAgreement } from '@meridian/server/node/layout/layout-agreement';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { LayoutAction } from '@meridian/server/node/service/layout';
 import type { NodeComponents } from '@meridian/server/node/wiring/connect-components';
@@ -37,9 +41,6 @@ export interface Edit {
   readonly remove?: string | undefined;
   /** The disk of the added store. By default an empty one. */
   readonly disk?: SimulatedDisk | undefined;
-  /** The file to install, instead of one that continues the revisions. */
-  readonly file?: Layout | undefined;
-  /** Only for an online change. */
   readonly voting?: Voting | undefined;
 }
 
@@ -170,40 +171,69 @@ export class Operator {
     await this.settle();
   }
 
-  /** Changes the cluster file of a quiet cluster, and waits until all stores have their keys. */
-  async changeOffline(edit: Edit): Promise<void> {
-    await this.settle();
-    await this.restartAll(edit);
-    await this.settle();
-  }
-
-  /** The nodes then erase no old copies by themselves, like the stores that earlier releases have left. Each does so after its next start. */
-  async changeOfflineKeepingOldCopies(edit: Edit): Promise<void> {
-    await this.settle();
-    await this.restartAll(edit);
-    this.tell('the stores keep their old copies');
-    withPrivateFields((read) => {
-      for (const { process } of this.cluster.simulated.alive)
-        void (read(process!.node, '#components') as NodeComponents).layout.tasks.oldCopies.stop?.();
-    });
+  /**
+   * Leaves the stores as an offline change of an earlier release did: the agreed layout is replaced without any phase,
+   * all stores bootstrap at once, and they forget their claims about gone ids.
+   */
+  async changeAsEarlierRelease(edit: Edit): Promise<void> {
+    await this.beginAsEarlierRelease(edit);
     await this.settle();
   }
 
-  /** Stops all nodes, and starts those of the edited cluster file, some of them late. */
-  async restartAll(edit: Edit = { file: this.cluster.simulated.layout }): Promise<void> {
+  /** The nodes then erase no old copies by themselves. Each does so after its next start. */
+  async leaveOldCopies(edit: Edit): Promise<void> {
+    await this.beginAsEarlierRelease(edit, ({ layout }) => void layout.tasks.oldCopies.stop?.());
+    await this.settle();
+  }
+
+  async beginAsEarlierRelease(edit: Edit, prepare: (node: NodeComponents) => void = () => undefined): Promise<void> {
     const { simulated } = this.cluster;
-    this.tell(`restart all nodes: ${describe(edit)}`);
-    for (const member of simulated.members) simulated.crash(member);
+    await this.settle();
+    this.tell(`change by an earlier release: ${describe(edit)}`);
     const file = this.fileAfter(edit);
-    for (const node of file.regions.flatMap(({ nodes }) => nodes))
-      if (!simulated.members.some(({ name }) => name === node.name))
-        simulated.addMember(node, file, node.name === edit.add ? edit.disk : undefined);
+    if (edit.add) await simulated.start(simulated.addMember(nodeOf(edit.add), file, edit.disk));
+    const nodes = withPrivateFields((read) =>
+      simulated.alive.map(({ process }) => read(process!.node, '#components') as NodeComponents),
+    );
+    nodes.forEach(prepare);
+    await (nodes[0]!.layout.agreement as LayoutAgreement).change(
+      optionsOf({ level: 'strong' }),
+      (agreed) => agreed && { ...agreed, version: agreed.version + 1, regions: buildLayoutDefinition(file).regions },
+    );
     this.#install(file);
-    for (const member of this.random.shuffled(simulated.members)) {
+    await this.wait(QUIET_MS);
+  }
+
+  /** Stops these nodes, and starts them with a cluster file, some of them late. */
+  async restartAll(file?: Layout, members: readonly Member[] = this.cluster.simulated.members): Promise<void> {
+    const { simulated } = this.cluster;
+    this.tell(`restart ${members.map(({ name }) => name).join(', ')}${file ? ' with an edited file' : ''}`);
+    for (const member of members) simulated.crash(member);
+    for (const member of this.random.shuffled(members)) {
       await this.wait(this.random.chance(0.3) ? this.random.between(0, 3_000) : 0);
+      member.file = file;
       await simulated.start(member);
     }
     await this.disturb();
+  }
+
+  /** Replaces a dead machine by one with another address and an empty disk, and restarts the other nodes in turn. */
+  async replaceMachine(store: string): Promise<void> {
+    const { cluster } = this;
+    const [replaced, peer] = [cluster.member(store), `address-${Math.round(cluster.time.nowMs)}`];
+    this.tell(`${store} moves to ${peer}`);
+    cluster.wipe(store);
+    cluster.simulated.network.newAddresses.set(replaced.name, peer);
+    cluster.changeClusterFile((region) => ({
+      ...region,
+      nodes: region.nodes.map((node) => (node.name === store ? { ...node, peer } : node)),
+    }));
+    for (const member of [replaced, ...cluster.simulated.alive]) {
+      cluster.crash(member.name);
+      await cluster.start(member.name);
+      await this.wait(QUIET_MS);
+    }
+    await this.settle();
   }
 
   /** In a troubled run: for some seconds, messages are lost, repeated and reordered, and nodes crash and start again. */
@@ -289,6 +319,21 @@ export class Operator {
     await this.application.check();
   }
 
+  /** Waits until no store has a row of a deleted or expired key. */
+  async untilNoDeadRows(): Promise<void> {
+    const withDeadRows = (): readonly Member[] =>
+      this.cluster.simulated.members.filter(({ disk }) =>
+        [...disk.durableRows()].some(
+          ([key, row]) => !isInCatalog(key) && (collectableFromMs(row) ?? Infinity) <= this.node.clusterClock.wallMs(),
+        ),
+      );
+    const names = (): string =>
+      withDeadRows()
+        .map(({ name }) => name)
+        .join(', ');
+    await until(this.cluster.time, 'the removal of dead rows:', STEP_MS_MAX, () => withDeadRows().length === 0, names);
+  }
+
   async #steer(action: LayoutAction): Promise<void> {
     this.tell(`${action} in ${this.node.layoutProgress.phase}`);
     await this.#insist(action, () => this.node.service.layout.steer(action, optionsOf()));
@@ -301,7 +346,8 @@ export class Operator {
     });
   }
 
-  fileAfter({ add, remove, file }: Edit, layout = this.cluster.simulated.layout): Layout {
+  fileAfter({ add, remove }: Edit): Layout {
+    const { layout } = this.cluster.simulated;
     const added = add === undefined ? [] : [nodeOf(add)];
     const regions = layout.regions.map((region) => {
       const nodes = [...region.nodes, ...added].filter((node) => node.region === region.name && node.name !== remove);
@@ -315,7 +361,7 @@ export class Operator {
         })),
       };
     });
-    return file ?? { ...layout, regions: withStoreHistory(layout.regions, regions) };
+    return { ...layout, regions: withStoreHistory(layout.regions, regions) };
   }
 
   /** Gives every node this file for its next start, and ends the nodes that it does not list for good. */
@@ -326,6 +372,7 @@ export class Operator {
       member.file = undefined;
       if (file.regions.some(({ nodes }) => nodes.some(({ name }) => name === member.name))) continue;
       simulated.remove(member);
+      simulated.network.newAddresses.delete(member.name);
       this.drained.delete(member.name);
     }
   }
@@ -347,9 +394,7 @@ function nodeOf(name: string): LayoutNode {
   return layoutOf({ [region]: Number(number) }).regions[0]!.nodes.at(-1)!;
 }
 
-function describe({ add, remove, disk, file, voting }: Edit): string {
+function describe({ add, remove, disk, voting }: Edit): string {
   const added = add && `add ${add}${disk ? ' with its old disk' : ''}`;
-  return [added, remove && `remove ${remove}`, file && 'with a given file', voting && `voters: ${voting}`]
-    .filter(Boolean)
-    .join(', ');
+  return [added, remove && `remove ${remove}`, voting && `voters: ${voting}`].filter(Boolean).join(', ');
 }

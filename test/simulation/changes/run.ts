@@ -33,6 +33,7 @@ const SHAPES: readonly (readonly [Regions, readonly Placement[]])[] = [
 /**
  * An operator changes the cluster in random steps, with deletes and time for garbage collection between them. Whenever all stores have
  * their data, no get, listing, export or watch may show a deleted key or miss a live one, and no store may be accused of having lost rows.
+ * In the end, no store may have a dead row.
  */
 export async function runSeed(seed: number): Promise<Outcome> {
   const [regions, placements] = SHAPES[seed % SHAPES.length]!;
@@ -61,4 +62,5 @@ async function takeSteps(operator: Operator, steps: Steps, counts: Record<string
   await operator.check();
   if (operator.random.chance(0.15)) await steps.rollBackMajority();
   await endRun(operator.cluster.simulated, operator.random);
+  await operator.untilNoDeadRows();
 }

@@ -19,14 +19,10 @@ export interface Step {
   readonly take: () => Promise<void>;
 }
 
-/** A store that an offline change has removed, with its disk, and the cluster files before and after that change. */
+/** A store that a change has removed, with its disk. */
 interface Removed {
   readonly store: string;
-  /** The store that the same change has added. */
-  readonly successor: string | undefined;
   readonly disk: SimulatedDisk;
-  readonly before: Layout;
-  readonly after: Layout;
 }
 
 export class Steps {
@@ -34,8 +30,6 @@ export class Steps {
   readonly #snapshots = new Map<string, SimulatedDisk>();
   readonly #operator: Operator;
   readonly #placements: readonly Placement[];
-  /** Whether this operator ever changes the layout offline. */
-  readonly #mayStopAll: boolean;
   #retired: string | undefined;
   #removed: Removed | undefined;
   /** A store that has returned during a layout change, and has no clients yet. */
@@ -46,7 +40,6 @@ export class Steps {
   constructor(operator: Operator, placements: readonly Placement[]) {
     this.#operator = operator;
     this.#placements = placements;
-    this.#mayStopAll = operator.random.chance(0.6);
   }
 
   /** Chooses one of the steps that are possible now. */
@@ -54,16 +47,12 @@ export class Steps {
     const isWhole = (): boolean => this.#retired === undefined;
     const maySpareOne = (): boolean => isWhole() && this.#isReplicated;
     const steps: readonly Step[] = [
-      step('offline change', 8, () => this.#isOffline && (isWhole() || this.#isSpare(this.#retired)), this.#offline),
-      step(
-        'old copies',
-        4,
-        () => this.#isOffline && isWhole() && this.#stores.length < STORES_MAX,
-        this.#leaveOldCopies,
-      ),
-      step('online change', this.#isOffline && isWhole() ? 1 : isWhole() ? 4 : 10, () => true, this.#online),
-      step('move', this.#isOffline ? 1 : 2, () => true, this.#move),
-      step('retirement', this.#isOffline ? 4 : 8, maySpareOne, this.#retire),
+      step('edited file', 4, isWhole, this.#restartWithEditedFile),
+      step('new address', 3, maySpareOne, () => this.#operator.replaceMachine(this.#anyStore())),
+      step('online change', isWhole() ? 4 : 10, () => true, this.#online),
+      step('second attempt', 2, () => isWhole() && this.#stores.length < STORES_MAX, this.#cancelAndTryAgain),
+      step('move', 2, () => true, this.#move),
+      step('retirement', 6, maySpareOne, this.#retire),
       step('return', 2, () => !isWhole(), this.bringBack),
       step('rollback', 2, () => maySpareOne() && this.#storesWithSnapshot.length > 0, this.#rollBack),
       step('new disk', 1, maySpareOne, this.#replaceDisk),
@@ -98,32 +87,45 @@ export class Steps {
     await this.#operator.restart(store, hasNewDisk ? new SimulatedDisk() : undefined);
   };
 
-  readonly #offline = async (): Promise<void> => {
+  /** Some nodes run for a while with a file that nobody has applied. One of them may also have lost its disk. */
+  readonly #restartWithEditedFile = async (): Promise<void> => {
     const operator = this.#operator;
-    const { simulated } = operator.cluster;
-    // An offline change must copy from every store in the file, so it takes a retired one out.
-    const edit = this.#retired === undefined ? this.#drawEdit(this.#isReplicated) : { remove: this.#retired };
-    const mayReturn = edit.remove !== undefined && this.#retired === undefined;
-    const [before, disk] = [simulated.layout, mayReturn && operator.cluster.disk(edit.remove)];
-    const isReverted = edit.disk && this.#removed?.after === before && operator.random.chance(0.5);
-    const taken = isReverted ? { ...edit, remove: this.#removed?.successor, file: this.#removed?.before } : edit;
-    await operator.changeOffline(taken);
-    this.#forget(taken);
-    if (disk) this.#removed = { store: edit.remove!, successor: edit.add, disk, before, after: simulated.layout };
+    const { cluster, random } = operator;
+    const edit = this.#drawEdit(true);
+    const edited = operator.fileAfter(edit);
+    const file = random.chance(0.3) ? withRenamedRegion(edited, random.pick(edited.regions).name) : edited;
+    const share = random.pick([0.5, 1]);
+    const members = cluster.simulated.members.filter(({ name }) => name !== edit.remove && random.chance(share));
+    await operator.restartAll(file, members);
+    await operator.settle();
+    // An empty disk has no address of a store that its file omits.
+    if (this.#isReplicated && members.length > 0 && edit.remove === undefined && random.chance(0.5))
+      await operator.restart(random.pick(members).name, new SimulatedDisk());
+    await this.work();
+    if (random.chance(0.5)) await operator.check();
+    await operator.restartAll(undefined, members);
+    await operator.settle();
   };
 
-  /** Later steps meet the old copies that an earlier release has left. */
-  readonly #leaveOldCopies = async (): Promise<void> => {
-    const edit = this.#drawEdit(false);
-    await this.#operator.changeOfflineKeepingOldCopies(edit);
-    this.#forget(edit);
+  /** The added store has copied keys that are deleted before it is added again. */
+  readonly #cancelAndTryAgain = async (): Promise<void> => {
+    const operator = this.#operator;
+    const { add, disk = new SimulatedDisk() } = this.#drawEdit(false);
+    const phase = operator.random.pick(['copying', 'both', 'rewriting'] as const);
+    await operator.changeOnline({ add, disk }, () => operator.pauseIn(phase, () => operator.wait(3_000), 'cancel'));
+    await this.work();
+    await operator.changeOnline({ add, disk });
+    this.#forget({ add });
   };
 
   readonly #online = async (): Promise<void> => {
     const isRetiredRemoved = this.#isSpare(this.#retired) && this.#operator.random.chance(0.6);
     const edit = isRetiredRemoved ? { remove: this.#retired } : this.#drawEdit(true);
+    const store = isRetiredRemoved ? undefined : edit.remove;
+    const removed = store && { store, disk: this.#operator.cluster.disk(store) };
     await this.#operator.changeOnline(edit, () => this.#interrupt(edit.remove));
     this.#forget(edit);
+    if (removed && !this.#stores.includes(removed.store)) this.#removed = removed;
   };
 
   readonly #move = (): Promise<void> =>
@@ -231,10 +233,6 @@ export class Steps {
     return this.#operator.random.pick(this.#stores);
   }
 
-  get #isOffline(): boolean {
-    return this.#mayStopAll && this.#operator.node.layoutProgress.epoch === 0;
-  }
-
   get #isReplicated(): boolean {
     return Object.values(this.#placements[0]!).reduce((sum: number, count) => sum + Number(count), 0) > 1;
   }
@@ -255,6 +253,10 @@ export class Steps {
   #countIn(region: string): number {
     return this.#operator.cluster.simulated.members.filter((member) => member.region === region).length;
   }
+}
+
+function withRenamedRegion(file: Layout, name: string): Layout {
+  return JSON.parse(JSON.stringify(file).replaceAll(`"${name}"`, '"renamed"')) as Layout;
 }
 
 function step(name: string, weight: number, isPossible: () => boolean, take: () => Promise<void>): Step {

@@ -111,27 +111,4 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('layout', 'newReplicaLosesDiskBeforeCleaning'),
   },
-  'stranding-file-accepted': {
-    rule: 'a node does not start with a file that takes the stores of a namespace out of its regions',
-    edits: [{ file: 'packages/server/src/node/node.ts', find: 'layout.rejectStrandingFile();', replacement: '' }],
-    foundBy: scenario('offline-changes', 'regionIsRenamed'),
-  },
-  'stranded-keys-unreported': {
-    rule: 'a file that leaves out all replicas of a key is reported',
-    edits: [
-      { file: 'packages/server/src/node/layout/offline-change.ts', find: 'stranded.length === 0', replacement: 'true' },
-    ],
-    foundBy: scenario('offline-changes', 'onlyReplicaIsLeftOut'),
-  },
-  'stranded-keys-served': {
-    rule: 'a stranded strong key is not served as absent',
-    edits: [
-      {
-        file: 'packages/server/src/node/layout/offline-change.ts',
-        find: 'fingerprintOfRegions(agreed.layout.regions, hashes)',
-        replacement: 'loss.placedBy',
-      },
-    ],
-    foundBy: scenario('offline-changes', 'onlyReplicaIsLeftOut'),
-  },
 };

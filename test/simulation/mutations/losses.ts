@@ -7,9 +7,9 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a node serves only by a placement that its cluster has agreed on',
     edits: [
       {
-        file: `${NODE}/store/health/live-facts.ts`,
-        find: 'this.#from.bootstrap.isClusterFileDisputed',
-        replacement: 'false',
+        file: `${NODE}/node.ts`,
+        find: 'layout.first.adopt(regions)',
+        replacement: 'regions',
       },
     ],
     foundBy: scenario('cluster-files', 'oneNodeHasAnotherFile'),
@@ -17,9 +17,9 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'filled-across-files': {
     rule: 'a store is not bootstrapped by nodes that place keys otherwise',
     edits: [
-      { file: `${NODE}/heartbeat/heartbeat.ts`, find: 'this.#hasDifferentPlacement(peer)', replacement: 'false' },
+      { file: `${NODE}/heartbeat/heartbeat.ts`, find: 'return isFirstLayout && ', replacement: 'return false && ' },
     ],
-    foundBy: scenario('cluster-files', 'allNodesGetAnotherFileInTurn'),
+    foundBy: scenario('cluster-files', 'emptyDiskHasAnotherFile'),
   },
   'lost-majority-unnoticed': {
     rule: 'strong keys whose majority came back empty are rejected',

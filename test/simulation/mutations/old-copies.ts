@@ -1,4 +1,4 @@
-import { type Mutation, scenario, seeds } from './mutation.ts';
+import { type Mutation, scenario } from './mutation.ts';
 
 const NODE = 'packages/server/src/node';
 
@@ -7,7 +7,7 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'old-copies-listed': {
     rule: 'a listing shows only the keys that a store serves',
     edits: [{ file: `${NODE}/kv/listing/local-pages.ts`, find: ' && catalog.isReplicaHere(key)', replacement: '' }],
-    foundBy: seeds('cluster-changes'),
+    foundBy: scenario('old-copies', 'oldCopiesAreNotListed'),
   },
   'bootstrap-trusts-claims-for-old-rows': {
     rule: 'a bootstrap drops no newer value of a key that the store has, whatever it claims',
@@ -32,28 +32,22 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('old-copies', 'addedStoreKnowsFormerIdOfRetiredOne'),
   },
+  'used-disk-trusted': {
+    rule: 'a store that is added with a used disk is bootstrapped again',
+    edits: [{ file: `${NODE}/layout/rebalance/rejoining.ts`, find: ' || hadRowsAtStart', replacement: '' }],
+    foundBy: scenario('old-copies', 'removedStoreIsAddedAgain'),
+  },
+  'gone-writes-unclaimed': {
+    rule: 'dead rows are removed even if no store claims their writes',
+    edits: [{ file: `${NODE}/repair/unclaimed-writes.ts`, find: 'this.own = writes;', replacement: '' }],
+    foundBy: scenario('old-copies', 'deadRowsOfGoneStoresAreRemoved'),
+  },
   'old-copies-kept': {
     rule: 'a store erases its old copies without an online change',
     edits: [
       { file: `${NODE}/layout/old-copy-removal.ts`, find: 'isDue: () => ', replacement: 'isDue: () => false && ' },
     ],
     foundBy: scenario('old-copies', 'upgradeErasesOldCopies'),
-  },
-  'clean-after-bootstrap': {
-    rule: 'a store cleans again after each bootstrap',
-    edits: [
-      {
-        file: `${NODE}/store/bootstrap/bootstrap.ts`,
-        find: 'if (this.#dependencies.store.metadataEntry(CLEAN_ENTRY))',
-        replacement: 'if (false)',
-      },
-    ],
-    foundBy: scenario('old-copies', 'changeIsRevertedAfterCopying'),
-  },
-  'erased-under-disputed-file': {
-    rule: 'a file that the cluster has not agreed on erases nothing',
-    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: 'return isAgreed && ', replacement: 'return ' }],
-    foundBy: scenario('last-copies', 'fileIsRevertedBeforeAgreement'),
   },
   'clean-during-change': {
     rule: 'a store does not count as clean while it may be gaining the keys of its old copies',
@@ -63,11 +57,6 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
       { file: `${NODE}/gc/removed-elsewhere.ts`, find: ' && !catalog.layout.isChanging', replacement: '' },
     ],
     foundBy: scenario('old-copies', 'newDiskReadsOldCopiesDuringChange'),
-  },
-  'erased-despite-loss': {
-    rule: 'an open loss keeps all old copies',
-    edits: [{ file: `${NODE}/layout/old-copy-removal.ts`, find: ' && !hasOpenLoss', replacement: '' }],
-    foundBy: scenario('last-copies', 'fileIsRevertedAfterLoss'),
   },
   'erased-before-replica-has-it': {
     rule: 'a row is erased only once its replicas are bootstrapped',
@@ -138,79 +127,5 @@ export const OLD_COPY_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: scenario('old-copies', 'retiredStoreReturnsInAnnounced'),
-  },
-  'claims-of-gone-ids-forgotten': {
-    rule: 'an offline change keeps the claims that prove deletes',
-    edits: [
-      {
-        file: `${NODE}/gc/removed-elsewhere.ts`,
-        find: 'context.oldCopies.isCopyingForOfflineChange',
-        replacement: 'false',
-      },
-    ],
-    foundBy: scenario('old-copies', 'snapshotFromBeforeOfflineRemoval'),
-  },
-  'returned-disk-unchecked': {
-    rule: 'a store that has missed a layout checks its rows before an offline change',
-    edits: [
-      {
-        file: `${NODE}/layout/offline-handover.ts`,
-        find: 'await this.#removeDeleted(agreed.regions);',
-        replacement: '',
-      },
-    ],
-    foundBy: scenario('old-copies', 'removedStoreIsAddedAgainOffline'),
-  },
-  'streamed-before-check': {
-    rule: 'a store supplies no row before it has checked it',
-    edits: [
-      { file: `${NODE}/replication/sender.ts`, find: '!this.#context.oldCopies.isCheckPending &&', replacement: '' },
-    ],
-    foundBy: scenario('old-copies', 'removedStoreChecksSlowly'),
-  },
-  'bootstrapped-before-check': {
-    rule: 'a store copies nothing until it has checked its rows, so that its bootstrap cannot end first',
-    edits: [
-      { file: `${NODE}/replication/replication.ts`, find: ' && !context.oldCopies.isCheckPending', replacement: '' },
-    ],
-    foundBy: scenario('old-copies', 'removedStoreChecksSlowly'),
-  },
-  'missed-layout-untold': {
-    rule: 'stores exchange their agreed layouts before they copy from each other',
-    edits: [
-      {
-        file: `${NODE}/layout/offline-handover.ts`,
-        find: 'this.#collaborators.propagation.exchangeLayoutWith(node)',
-        replacement: 'node',
-      },
-    ],
-    foundBy: scenario('old-copies', 'removedStoreReturnsWithPreviousFile'),
-  },
-  'stranded-keys-checked': {
-    rule: 'a returning store keeps the keys that had no other replica',
-    edits: [
-      {
-        file: `${NODE}/layout/offline-handover.ts`,
-        find: 'replicasIn(former, key).some((name) => name !== self.store && hasStayed(name))',
-        replacement: 'true',
-      },
-    ],
-    foundBy: scenario('last-copies', 'strandedKeysReturnAfterLossWasAccepted'),
-  },
-  'unfinished-store-proves-delete': {
-    rule: 'only a store that had all its keys proves a delete by lacking one',
-    edits: [{ file: `${NODE}/eventual/absent-records.ts`, find: '!wasComplete || ', replacement: '' }],
-    foundBy: scenario('last-copies', 'secondChangeBeforeFirstIsComplete'),
-  },
-  'bootstrap-continued-under-other-file': {
-    rule: 'a bootstrap starts over when the file changes again',
-    edits: [
-      {
-        file: `${NODE}/layout/offline-handover.ts`,
-        find: 'else if (oldCopies.isCopyingForOfflineChange)',
-        replacement: 'else if (false)',
-      },
-    ],
-    foundBy: scenario('last-copies', 'fileIsChangedAgainDuringBootstrap'),
   },
 };

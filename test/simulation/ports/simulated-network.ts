@@ -3,7 +3,13 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { checkMessage, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
-import type { Lane, SpokenVersions, Transport, TransportHandler } from '@meridian/server/ports/transport';
+import type {
+  Lane,
+  SpokenVersions,
+  Transport,
+  TransportHandler,
+  TransportNode,
+} from '@meridian/server/ports/transport';
 import type { Trace } from '../cluster/trace.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { SimulatedWires } from './simulated-wires.ts';
@@ -63,6 +69,8 @@ export class SimulatedNetwork {
   readonly inBulkLane = new WeakSet<Message>();
   /** Nodes whose names resolve to an old address. They reach their peers, but those that dial them get no connection. */
   readonly staleAddresses = new Set<NodeName>();
+  /** The addresses of the nodes that have moved to another machine. */
+  readonly newAddresses = new Map<NodeName, string>();
   delivered = 0;
 
   constructor(
@@ -168,6 +176,10 @@ export class SimulatedNetwork {
     // The node with the smaller name dials.
     if (this.staleAddresses.has(left < right ? right : left)) return;
     this.#stopAwaiting(left, right);
+    if (!(left < right ? this.#knowsAddress(a, right) : this.#knowsAddress(b, left))) {
+      this.#connectSoon(left, right);
+      return;
+    }
     const version = Math.min(a.newestVersion, b.newestVersion);
     if (version < Math.max(a.oldestVersion, b.oldestVersion)) return;
     this.#direction(left, right).link = new Link();
@@ -177,6 +189,11 @@ export class SimulatedNetwork {
     this.#trace.add(`${this.#time.nowMs} up ${left} ${right}`);
     a.take((handler) => handler.onUp(right, version));
     b.take((handler) => handler.onUp(left, version));
+  }
+
+  #knowsAddress({ nodes }: SimulatedTransport, node: NodeName): boolean {
+    const address = this.newAddresses.get(node);
+    return !address || !nodes || nodes.some(({ name, peer }) => name === node && peer === address);
   }
 
   #disconnect(left: NodeName, right: NodeName, reason: string): void {
@@ -261,6 +278,8 @@ export class SimulatedNetwork {
 
 /** One process's end of the network. */
 export class SimulatedTransport implements Transport {
+  /** `undefined` while the node goes by its cluster file alone. */
+  nodes: readonly TransportNode[] | undefined;
   readonly node: NodeName;
   readonly #network: SimulatedNetwork;
   readonly #whenAwake: (fire: () => void) => void;
@@ -331,8 +350,10 @@ export class SimulatedTransport implements Transport {
     return undefined;
   }
 
-  /** The simulated network connects all nodes that run. */
-  setNodes(): void {}
+  /** The simulated network connects all nodes that run. These matter only for `newAddresses`. */
+  setNodes(nodes: readonly TransportNode[]): void {
+    this.nodes = nodes;
+  }
 
   bufferedBytes(): number {
     return 0;

@@ -77,14 +77,11 @@ export function emptyStoresFillInTurn(): Promise<void> {
   });
 }
 
-/** The survivor is bootstrapped again, for a changed cluster file, and so forgets how far it had followed the lost disks. */
+/** The survivor is bootstrapped again, as after a missed layout, and so forgets how far it had followed the lost disks. */
 export function survivorForgetsLostDisks(): Promise<void> {
   return onStrongCluster(TWO_AND_ONE, { placement: TWO_AND_ONE }, async (clients, cluster) => {
+    await cluster.member('eu-1').process!.store.setMetadataEntry('filled-under-layout', 'another layout');
     for (const node of NODES) cluster.crash(node);
-    cluster.changeClusterFile((region) => ({
-      ...region,
-      stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
-    }));
     await cluster.start('eu-1');
     await startEmpty(cluster, LARGER);
     await cluster.settle();

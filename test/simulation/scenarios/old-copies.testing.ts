@@ -1,10 +1,8 @@
 import { fail } from 'node:assert';
-import type { Layout, Placement } from '@meridian/core/cluster/placement/layout';
-import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { REGISTER } from '@meridian/core/protocol/calls';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { KIND } from '@meridian/core/protocol/message-fields';
 import { type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
-import type { Passes, Regions } from '@meridian/server/node/cluster.testing';
+import type { Regions } from '@meridian/server/node/cluster.testing';
 import { Operator } from '../changes/operator.ts';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 
@@ -42,23 +40,4 @@ export const CHANGE_MS = 20_000;
 
 export function isCall(message: Message, kind: number): boolean {
   return message[KIND] === REQUEST && message[REQUEST_FIELD.call][KIND] === kind;
-}
-
-export const withoutConsensus: Passes = (_from, _to, message) => !isCall(message, REGISTER);
-
-/** Restarts all nodes with a file, and delivers only some messages for a while. */
-export async function changeHampered(operator: Operator, file: Layout, passes: Passes): Promise<void> {
-  operator.cluster.passes = passes;
-  await operator.restartAll({ file });
-  await operator.wait(CHANGE_MS);
-  operator.cluster.passes = () => true;
-}
-
-export function withCapacity({ cluster }: Operator, store: string, capacity: number): Layout {
-  const { layout } = cluster.simulated;
-  const regions = layout.regions.map((region) => ({
-    ...region,
-    stores: region.stores.map((one) => (one.name === store ? { ...one, capacity } : one)),
-  }));
-  return { ...layout, regions: withStoreHistory(layout.regions, regions) };
 }

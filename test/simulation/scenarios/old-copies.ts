@@ -1,14 +1,13 @@
 // A store has rows of keys that it no longer holds, and the keys are deleted. They must stay deleted.
 
 import { deepStrictEqual } from 'node:assert';
-import type { Layout } from '@meridian/core/cluster/placement/layout';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
 import { ABSENT, DIGESTS, REMOVED, SCAN } from '@meridian/core/protocol/calls';
 import { HELLO } from '@meridian/core/protocol/messages';
 import { THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
-import { afterHistory, changeHampered, GONE, isCall, withCapacity, withoutConsensus } from './old-copies.testing.ts';
+import { afterHistory, GONE, isCall } from './old-copies.testing.ts';
 import { isolate, withoutStream } from './staging.testing.ts';
 
 const ONE_EACH = { us: 1, eu: 1, ap: 1 };
@@ -16,7 +15,7 @@ const ONE_EACH = { us: 1, eu: 1, ap: 1 };
 /** Under an earlier release, us-3 has taken over keys from its neighbours, and some of them were then deleted. */
 function afterEarlierRelease(history: (operator: Operator) => Promise<void>): Promise<void> {
   return afterHistory({ us: 2, eu: 1, ap: 1 }, ONE_EACH, async (operator) => {
-    await operator.changeOfflineKeepingOldCopies({ add: 'us-3' });
+    await operator.leaveOldCopies({ add: 'us-3' });
     await operator.deleteForGood(GONE);
     await history(operator);
   });
@@ -33,35 +32,14 @@ function rowsOfDeletedKeys({ cluster }: Operator): readonly string[] {
 
 export function oldCopiesAreNotListed(): Promise<void> {
   return afterHistory({ us: 3 }, { us: 3 }, async (operator) => {
-    await operator.changeOfflineKeepingOldCopies({ add: 'us-4' });
+    await operator.leaveOldCopies({ add: 'us-4' });
     await operator.deleteForGood(GONE);
-  });
-}
-
-export function twoOfflineChanges(): Promise<void> {
-  return afterHistory(THREE_REGIONS, ONE_EACH, async (operator) => {
-    await operator.changeOffline({ add: 'us-2' });
-    await operator.deleteForGood(GONE);
-    deepStrictEqual(rowsOfDeletedKeys(operator), []);
-    await operator.changeOffline({ add: 'eu-2' });
-  });
-}
-
-/** The stores were clean under the first file, but have copied other keys since. */
-export function changeIsRevertedAfterCopying(): Promise<void> {
-  return afterHistory({ us: 3 }, { us: 1 }, async (operator) => {
-    const file = operator.cluster.simulated.layout;
-    await changeHampered(operator, withCapacity(operator, 'us-2', 4), withoutConsensus);
-    await operator.restartAll({ file });
-    await operator.settle();
-    await operator.deleteForGood(GONE);
-    deepStrictEqual(rowsOfDeletedKeys(operator), []);
   });
 }
 
 export function newDiskAfterOfflineChange(): Promise<void> {
   return afterHistory(THREE_REGIONS, ONE_EACH, async (operator) => {
-    await operator.changeOffline({ add: 'us-2' });
+    await operator.changeAsEarlierRelease({ add: 'us-2' });
     await operator.deleteForGood(GONE);
     await operator.restart('eu-1', new SimulatedDisk());
   });
@@ -72,19 +50,15 @@ export function upgradeErasesOldCopies(): Promise<void> {
     deepStrictEqual(await storesWithOldCopies(operator), ['ap-1', 'eu-1', 'us-1', 'us-2', 'us-3']);
     for (const { name } of operator.cluster.simulated.members) await operator.restart(name);
     deepStrictEqual([await storesWithOldCopies(operator), rowsOfDeletedKeys(operator)], [[], []]);
-    await operator.changeOffline({ add: 'eu-2' });
+    await operator.changeOnline({ add: 'eu-2' });
   });
-}
-
-export function upgradeAndOfflineChangeInOneStop(): Promise<void> {
-  return afterEarlierRelease((operator) => operator.changeOffline({ add: 'eu-2' }));
 }
 
 export function databaseOfTwoNodesHasOldCopies(): Promise<void> {
   return afterHistory({ us: { sharing: 2 }, eu: 1, ap: 1 }, ONE_EACH, async (operator) => {
-    await operator.changeOfflineKeepingOldCopies({ add: 'us-3' });
+    await operator.leaveOldCopies({ add: 'us-3' });
     await operator.deleteForGood(GONE);
-    await operator.changeOffline({ add: 'eu-2' });
+    await operator.restartAll();
     await operator.until('the removal of old copies', () => rowsOfDeletedKeys(operator).length === 0);
   });
 }
@@ -139,18 +113,6 @@ export function newDiskReadsSnapshotOfCleanStore(): Promise<void> {
     await operator.wait(2_000);
     await cluster.start('us-1');
     await operator.settle();
-  });
-}
-
-/** The snapshot has values that us-4 wrote, of which the offline change has made all stores forget their claims. */
-export function snapshotFromBeforeOfflineRemoval(): Promise<void> {
-  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
-    await operator.application.put(GONE, 'us-4');
-    await operator.wait(1_000);
-    const snapshot = operator.cluster.disk('us-3').copy();
-    await operator.deleteForGood(GONE);
-    await operator.changeOffline({ remove: 'us-4' });
-    await operator.restart('us-3', snapshot);
   });
 }
 
@@ -212,7 +174,7 @@ export function staleRowReturnsFromGainer(): Promise<void> {
 export function addedStoreKnowsFormerIdOfRetiredOne(): Promise<void> {
   return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
     const disk = operator.cluster.disk('us-2');
-    await operator.changeOffline({ remove: 'us-2' });
+    await operator.changeAsEarlierRelease({ remove: 'us-2' });
     await operator.restart('us-4', new SimulatedDisk());
     await retire(operator, 'us-4');
     await operator.changeOnline({ add: 'us-2', disk });
@@ -322,37 +284,30 @@ export function storeReturnsUnawareOfItsRetirement(): Promise<void> {
   });
 }
 
-/** `comeBack` gets the store's disk, and the cluster file from before its removal. */
-function afterOfflineRemoval(
-  comeBack: (operator: Operator, disk: SimulatedDisk, file: Layout) => Promise<void>,
-): Promise<void> {
+/** The disk has taken part in no online change, and still has all its keys. */
+export function removedStoreIsAddedAgain(): Promise<void> {
   return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
-    const [disk, file] = [operator.cluster.disk('us-4'), operator.cluster.simulated.layout];
-    await operator.changeOffline({ remove: 'us-4' });
+    const disk = operator.cluster.disk('us-4').copy();
+    await operator.changeOnline({ remove: 'us-4' });
     await operator.deleteForGood(GONE);
-    await comeBack(operator, disk, file);
+    await operator.changeOnline({ add: 'us-4', disk });
   });
 }
 
-export function removedStoreIsAddedAgainOffline(): Promise<void> {
-  return afterOfflineRemoval((operator, disk) => operator.changeOffline({ add: 'us-4', disk }));
-}
-
-export function removedStoreReturnsWithPreviousFile(): Promise<void> {
-  return afterOfflineRemoval((operator, disk, file) => operator.changeOffline({ add: 'us-4', disk, file }));
-}
-
-/** The other stores have long been waiting for its rows by the time it has read them. */
-export function removedStoreChecksSlowly(): Promise<void> {
-  return afterOfflineRemoval(async (operator, disk, file) => {
-    operator.cluster.passes = (from, _to, message) => from !== 'us-4' || !isCall(message, ABSENT);
-    await operator.restartAll({ add: 'us-4', disk, file });
-    await operator.wait(20_000);
-    operator.cluster.passes = () => true;
-    await operator.settle();
+/** After the change, no store claims the writes of the removed us-4, nor those of the first disk of us-1. */
+export function deadRowsOfGoneStoresAreRemoved(): Promise<void> {
+  return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
+    const { application, cluster } = operator;
+    await application.put(GONE.slice(0, 10), 'us-1');
+    await application.put(GONE.slice(10), 'us-4');
+    await operator.wait(1_000);
+    await operator.restart('us-1', new SimulatedDisk());
+    await operator.changeAsEarlierRelease({ remove: 'us-4' });
+    const bootstraps = (): number =>
+      cluster.simulated.log.filter((line) => line.includes('bootstrap.restarted')).length;
+    const bootstrapsBefore = bootstraps();
+    await operator.deleteForGood(GONE);
+    await operator.untilNoDeadRows();
+    deepStrictEqual(bootstraps(), bootstrapsBefore);
   });
-}
-
-export function removedStoreIsAddedAgainOnline(): Promise<void> {
-  return afterOfflineRemoval((operator, disk) => operator.changeOnline({ add: 'us-4', disk }));
 }

@@ -147,15 +147,18 @@ function upgradeConcerns({ upgrade, version }: Health): Concern[] {
 }
 
 function layoutConcerns(health: Health): Concern[] {
-  const { differingNodes, retired, oldCopies } = health.layout;
+  const { differingNodes, retired, oldCopies, version } = health.layout;
+  const apply = 'apply it with "meridian layout apply FILE", or revert it';
+  const advice =
+    version === null ? `start all nodes of the first file, if necessary on other machines, and then ${apply}` : apply;
   const change = healthChangeText(health);
   return [
     ...(change ? [concern('warning', `the layout is changing, ${change}`)] : []),
     ...(differingNodes.length > 0
       ? [
           concern(
-            'failure',
-            `the cluster file of ${differingNodes.join(', ')} has other stores than the layout that the cluster agreed on; apply that file as a layout change, or revert it`,
+            'warning',
+            `the cluster file of ${differingNodes.join(', ')} has other stores than the layout that the cluster runs; ${advice}`,
           ),
         ]
       : []),

@@ -30,7 +30,7 @@ export interface NodeFacts {
   readonly hasLeft: boolean;
   /** The node is fenced (barred from the cluster): it runs on a disk that an operator has declared lost. */
   readonly isFenced: boolean;
-  /** The node's cluster file places keys in a way that the cluster has not agreed on. */
+  /** The node knows no agreed layout, and a peer places keys differently. */
   readonly isClusterFileDisputed: boolean;
   /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
   readonly isUnknownToCluster: boolean;
@@ -132,15 +132,14 @@ const RULES = {
     reason:
       'it has a disk that was declared lost; set that disk aside, and restart with its replacement or a new disk; if no other store remains, reuse the old disk with: meridian layout accept-loss',
   },
-  // Voting stays allowed, because that is how nodes agree on a changed cluster file. Only nodes with the same file
-  // request this node's vote.
+  // Voting stays allowed. Only nodes with the same layout request this node's vote.
   disputed: {
     when: (facts) => facts.isClusterFileDisputed,
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
     reason:
-      'it has a cluster file whose stores, capacities, zones or region order the cluster has not agreed on; restart it with the agreed file, or for an offline change, start all nodes with the new file',
+      'the cluster has not agreed on a layout yet, and another node has other stores, capacities, zones or region order; give all nodes the same cluster file',
   },
   joining: {
     when: (facts) => !facts.isBootstrapped && facts.isUnknownToCluster,

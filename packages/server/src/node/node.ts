@@ -58,10 +58,11 @@ export class MeridianNode {
 
   async start(): Promise<void> {
     const { store, clock } = this.#options;
-    const { context, layout, purge, peerMessages } = this.#components;
+    const { context, layout, purge } = this.#components;
     const { catalog, lifecycle } = context;
     catalog.listen({
-      onLayoutChange: (running) => peerMessages.onPeersChange(layout.switchToPhase(running)),
+      onLayoutChange: (running) => layout.switchToPhase(running),
+      onFirstLayout: ({ regions }) => layout.first.adopt(regions),
       onPlacementChange: (namespace) => this.#onPlacementChange(namespace),
       onDrop: (id) => {
         context.storeChunks.onDrop(id);
@@ -75,6 +76,7 @@ export class MeridianNode {
     context.storeChunks.start();
     store.onCommit(this.#onCommit);
     await catalog.load(store);
+    layout.first.start();
     if (store.shared) await rejectEmptyDatabase(context, this.#clusterGate);
     await this.#finishStart();
     this.#cancelTick = clock.timer(PING_MS, () => this.#tick());
@@ -85,8 +87,6 @@ export class MeridianNode {
     const { context, replication, layout, repair, peerMessages } = this.#components;
     const { identity, sender } = replication;
     const { bootstrap, lifecycle } = context;
-    // Fail if the cluster file would leave a namespace without replicas.
-    layout.rejectStrandingFile();
     // A shared database can lose commits, as in a failover to a lagging standby. The store then takes a new id and
     // bootstraps again. `seen` is its sequence before the loss, and `true` says that the loss needs no further proof.
     store.shared?.onRegressed((seen) => identity.takeNewIdIfBehind(seen, true));
@@ -95,11 +95,8 @@ export class MeridianNode {
     await context.upgrade.start();
     identity.start();
     await repair.corruptStore.beginBootstrap();
-    // An offline change needs this entry, and resets the bootstrap that proves it. With an unchanged cluster file, a full
-    // disk must not keep the node from starting.
-    const layoutRecorded = context.oldCopies.recordAgreedLayout();
-    if (bootstrap.isClusterFileDisputed) await layoutRecorded;
-    else inBackground(context.log, 'recording the layout', layoutRecorded);
+    // Commits keep their order, so this reaches the disk before any client's write.
+    inBackground(context.log, 'recording the layout', layout.first.save());
     await bootstrap.start();
     // Before its first contact with the cluster, a new store may accept writes into a namespace that the cluster has
     // replaced. `EarlyWrites` later finds and moves them by the store id that is saved here. Startup need not wait: a

@@ -63,7 +63,7 @@ export function namespaceRow(name: string, settings: Partial<Definition> = {}): 
 
 export function layoutRow(regions: Regions, voting?: Voting): BackupRow {
   const layout = layoutOf(regions);
-  const first = buildLayoutDefinition(layout, undefined);
+  const first = buildLayoutDefinition(layout);
   const definition = voting ? withStableLayout(first, withVoters([], layout.regions, [], voting)) : first;
   return catalogRow(LAYOUT_DEFINITION_NAME, definition);
 }

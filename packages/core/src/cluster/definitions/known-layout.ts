@@ -1,5 +1,4 @@
 import type { StoreId, StoreName } from '../../base/ids.ts';
-import { layoutFingerprint } from '../placement/layout.ts';
 import { findRetirement, type LayoutDefinition, type RetiredStore, type RunningLayout } from './layout-definition.ts';
 
 /**
@@ -19,8 +18,6 @@ export class KnownLayout {
   clusterId: string | undefined;
   #latest: LayoutDefinition | undefined;
   #saved: LayoutDefinition | undefined;
-  /** The cached result of `differsFromClusterFile`, which every request needs. */
-  #lastComparison: { readonly latest: LayoutDefinition; readonly file: string; readonly isOther: boolean } | undefined;
 
   get latest(): LayoutDefinition | undefined {
     return this.#latest;
@@ -34,22 +31,10 @@ export class KnownLayout {
   /**
    * An *online* layout change moves data in phases while the cluster runs, and the layout's `running` field describes
    * the latest such change. The epoch counts the phases of all online changes so far. While it is 0, nodes place keys
-   * by their cluster files.
+   * by the first layout.
    */
   get epoch(): number {
     return this.#latest?.running?.epoch ?? 0;
-  }
-
-  /**
-   * Whether the agreed layout differs from this node's cluster file, whose layout fingerprint is `file`. Always false
-   * after the first online layout change, because nodes then no longer place keys by their cluster files.
-   */
-  differsFromClusterFile(file: string): boolean {
-    const latest = this.#latest;
-    if (!latest || latest.running) return false;
-    if (this.#lastComparison?.latest !== latest || this.#lastComparison.file !== file)
-      this.#lastComparison = { latest, file, isOther: layoutFingerprint(latest) !== file };
-    return this.#lastComparison.isOther;
   }
 
   /** Whether a layout change is in progress. */

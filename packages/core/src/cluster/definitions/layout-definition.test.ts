@@ -20,7 +20,7 @@ const FILE = { version: 1, cluster: 'test', regions: OLD };
 
 /** A change that adds a region, and confines the namespace to eu. */
 function changeIn(phase: LayoutPhase): LayoutDefinition {
-  let definition = withChangeStarted(buildLayoutDefinition(FILE, undefined), OLD, NEW, {
+  let definition = withChangeStarted(buildLayoutDefinition(FILE), OLD, NEW, {
     moved: { [SHOP]: { eu: 1 } },
   });
   for (let epoch = 1; definition.running?.phase !== phase; epoch++)
@@ -63,11 +63,4 @@ it('pauses only a change that is under way', () => {
   expect(withPause(copying, true)).toMatchObject({ version: copying.version + 1, running: { isPaused: true } });
   expect(withPause(copying, false)).toBeUndefined();
   expect(withPause(changeIn('stable'), true)).toBeUndefined();
-});
-
-it('remembers accepted losses when the cluster file changes', () => {
-  expect(
-    buildLayoutDefinition(FILE, { ...buildLayoutDefinition(FILE, undefined), lossesAcceptedBelow: 9 })
-      .lossesAcceptedBelow,
-  ).toBe(9);
 });

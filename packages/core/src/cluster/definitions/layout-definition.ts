@@ -33,10 +33,7 @@ export interface LayoutDefinition {
   readonly regions: readonly PlacedRegion[];
   /** The stores that were ever retired, with one entry per store name. */
   readonly retired: readonly RetiredStore[];
-  /**
-   * Missing until the layout is first changed *online*, by moving data in phases while the cluster runs. From then on,
-   * nodes take the layout from this field, not from their cluster files.
-   */
+  /** Missing until the layout is first changed *online*, by moving data in phases while the cluster runs. */
   readonly running?: RunningLayout | undefined;
   /**
    * If a majority of the catalog's replicas lose their data, an operator must agree to continue without it (*accept*
@@ -89,22 +86,9 @@ export interface RetiredStore {
   readonly returnedAs?: StoreId;
 }
 
-/**
- * Builds the `LayoutDefinition` for the layout of a cluster file. The result has a higher version than the previous definition, `before`,
- * and keeps that definition's list of retired stores.
- */
-export function buildLayoutDefinition(
-  { version, regions }: Layout,
-  before: LayoutDefinition | undefined,
-): LayoutDefinition {
-  return {
-    version: Math.max(version, (before?.version ?? 0) + 1),
-    phase: 'stable',
-    regions: placementFieldsOf(regions),
-    retired: before?.retired ?? [],
-    lossesAcceptedBelow: before?.lossesAcceptedBelow,
-    clusterId: before?.clusterId,
-  };
+/** Builds a cluster's first `LayoutDefinition`, from the layout of its cluster file. */
+export function buildLayoutDefinition({ version, regions }: Layout): LayoutDefinition {
+  return { version, phase: 'stable', regions: placementFieldsOf(regions), retired: [] };
 }
 
 /** Whether a layout and a definition place every key on the same stores. */

@@ -3,10 +3,43 @@
 
 import type { NodeName, StoreName } from '../../base/ids.ts';
 import type { RunningLayout } from '../definitions/layout-definition.ts';
-import type { LayoutNode, LayoutRegion } from './layout.ts';
+import type { LayoutNode, LayoutRegion, PlacedRegion } from './layout.ts';
+
+/** The address of a node that no cluster file has listed. */
+export const NO_ADDRESS = '';
 
 export function nodesIn(regions: readonly LayoutRegion[]): readonly LayoutNode[] {
   return regions.flatMap(({ nodes }) => nodes);
+}
+
+/**
+ * Completes a layout that has no nodes. Each store gets its nodes from the first of the `files` that has any. A store
+ * that none lists gets one node without an address, so that it counts as down, and not as gone.
+ */
+export function completeFromFiles(
+  regions: readonly PlacedRegion[],
+  files: readonly (readonly LayoutRegion[])[],
+): readonly LayoutRegion[] {
+  const stores = regions.flatMap((region) => region.stores);
+  const nodes = new Map<NodeName, LayoutNode>();
+  const storesWithNodes = new Set<StoreName>();
+  for (const file of files) {
+    const listed = Map.groupBy(nodesIn(file), ({ store }) => store);
+    for (const { name: store, region } of stores.filter(({ name }) => !storesWithNodes.has(name)))
+      for (const node of listed.get(store)?.filter(({ name }) => !nodes.has(name)) ?? []) {
+        nodes.set(node.name, { ...node, region });
+        storesWithNodes.add(store);
+      }
+  }
+  for (const { name: store, region } of stores.filter(({ name }) => !storesWithNodes.has(name))) {
+    // A store is named after its first node by default. No node's name has a colon.
+    const name = (nodes.has(store as string as NodeName) ? `store:${store}` : store) as NodeName;
+    nodes.set(name, { name, region, store, http: NO_ADDRESS, peer: NO_ADDRESS });
+  }
+  return regions.map((region) => {
+    const { latitude = 0, longitude = 0 } = files.flat().find(({ name }) => name === region.name) ?? {};
+    return { ...region, latitude, longitude, nodes: [...nodes.values()].filter((node) => node.region === region.name) };
+  });
 }
 
 /** A layout change with the nodes of a cluster file. */

@@ -144,6 +144,18 @@ export function layoutFingerprint(layout: Layout | { readonly regions: readonly 
   return JSON.stringify(regions);
 }
 
+/** Whether two layouts have the same regions in the same order, with the same stores, capacities and zones. */
+export function haveSameRegionsAndStores(one: readonly PlacedRegion[], other: readonly PlacedRegion[]): boolean {
+  const textOf = (regions: readonly PlacedRegion[]): string =>
+    JSON.stringify(
+      regions.map(({ name, stores }) => [
+        name,
+        stores.toSorted(compareStores).map((store) => [store.name, store.capacity, store.zone]),
+      ]),
+    );
+  return textOf(one) === textOf(other);
+}
+
 /**
  * The store history from which a region's ring is computed. Zones are not part of it, so a store can
  * be assigned a zone without a new version.

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { Server } from 'node:net';
 import { join } from 'node:path';
@@ -84,7 +84,7 @@ describe('a node that is added to a running demo', () => {
     expect(await addNodeToDemo(demo, undefined)).toMatchObject({ node: name });
     const store = { name, capacity: expect.any(Number), joined: 2, correction: 0.01, ...zone };
     expect(changeLayout.mock.lastCall?.[0]?.regions[0]?.stores.slice(count)).toStrictEqual([store]);
-    expect([isInFile(name), existsSync(join(demo.settings.dataDir, 'demo.fixed-ports'))]).toEqual([true, true]);
+    expect(isInFile(name)).toBe(true);
   });
 
   it('keeps the node that was added before it', async () => {

@@ -12,7 +12,7 @@ import type { AddedNode } from './control.ts';
 import type { DemoSecurity } from './demo-security.ts';
 import { checkFetchAllowsPorts, checkPortsAreFree } from './free-ports.ts';
 import { basePortOf, nodesOf, portOf, withAddedNode } from './nodes.ts';
-import { nodeHasFiles, pinPorts, prepareClusterFile, readDemoClusterFile, requiredFreeAddresses } from './plan.ts';
+import { nodeHasFiles, prepareClusterFile, readDemoClusterFile, requiredFreeAddresses } from './plan.ts';
 import type { DemoProcesses } from './processes.ts';
 import { chooseRedisAddresses } from './redis-ports.ts';
 import { deleteOrphanedDatabase } from './region-database.ts';
@@ -85,8 +85,7 @@ export async function addNodeToDemo(demo: RunningDemo, regionName: string | unde
 
 /**
  * At startup, adds the late nodes to the layout if necessary, and waits until they are ready. A node is late if it was
- * added after the demo's first start (`joined > 1`). A cluster whose layout was never changed online adopts new regions
- * from the cluster file by itself. Otherwise the demo must request the layout change.
+ * added after the demo's first start (`joined > 1`).
  */
 export async function joinLateNodes(demo: RunningDemo, say: (text: string) => void): Promise<void> {
   const late = nodesOf(demo.file).filter(({ joined }) => joined > 1);
@@ -125,10 +124,7 @@ async function startJoining(demo: RunningDemo, file: ClusterFile, retryMs: numbe
     try {
       const layout = await client.layout();
       if (nodesOf(file).every(({ name }) => hasNode(layout, name))) return false;
-      // The nodes reject the change while they are still agreeing on the layout from their cluster file.
       await client.changeLayout(grownLayout(layout, file), layout.version);
-      // The agreed layout now holds the nodes' addresses, so later starts must use the same ports.
-      pinPorts(demo.settings.dataDir);
       return true;
     } catch (error) {
       if (performance.now() > deadlineMs)

@@ -9,7 +9,7 @@ import { runCommand } from '../command-line.testing.ts';
 import { clusterFileOf, directoryWith, listening, PLAIN } from '../fixtures.testing.ts';
 import { NO_SECURITY, setUpSecurity } from './demo-security.ts';
 import { nodesOf } from './nodes.ts';
-import { lookUpRegionLocation, pinPorts, prepareDemo, requiredFreeAddresses, resetDemo } from './plan.ts';
+import { lookUpRegionLocation, prepareDemo, requiredFreeAddresses, resetDemo } from './plan.ts';
 import { hasPasswordFile } from './region-database.ts';
 import type { DemoSettings } from './settings.ts';
 import { welcomeLines } from './welcome.ts';
@@ -72,10 +72,8 @@ describe('the directory of a demo', () => {
     expect(() => prepareDemo(settings({ engine: 'postgres', hasCache: true }))).toThrow('does not belong to a demo');
   });
 
-  it('takes other ports until its layout has changed, and the same ports afterwards', () => {
+  it('takes other ports', () => {
     afterDemo();
-    prepareDemo(settings({ basePort: 7_101 }));
-    pinPorts(dataDir);
     expect(nodesOf(prepareDemo(settings({ basePort: 7_101 })))[0]?.http).toBe('127.0.0.1:7101');
   });
 
@@ -179,11 +177,6 @@ describe('meridian demo leaves the data alone', () => {
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],
   ])('and rejects %s', (flags, why) => expectRejection(flags, why));
-
-  it('and rejects other ports after it has changed its layout', async () => {
-    pinPorts(dataDir);
-    await expectRejection('--regions us-east,eu-west', 'use --base-port 7001');
-  });
 
   it('and takes the engine from the directory, if none is named', async () => {
     resetDemo(dataDir);

@@ -13,18 +13,13 @@ import { CACHE_FILES } from './cache-server.ts';
 import { DEMO_CLUSTER_NAME, generateClusterFileText, HEADING_START, SECRET_FILE } from './cluster-text.ts';
 import { CONTROL_FILE } from './control.ts';
 import { certificateFiles, makeTokens, TOKEN_FILES } from './demo-security.ts';
-import { basePortOf, initialNodesOf, nodesOf, planNodes } from './nodes.ts';
+import { initialNodesOf, nodesOf, planNodes } from './nodes.ts';
 import { DemoFileRegistry, filesOfNode, foreignFileError } from './own-files.ts';
 import { ensurePasswordFile, PASSWORD_FILE } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';
 
 const CLUSTER_FILE = 'cluster.yaml';
 const PARTIAL_FILE = `${CLUSTER_FILE}.partial`;
-/**
- * This marker file exists once the demo has changed its layout online. The nodes then take their peers' addresses from
- * the agreed layout instead of the cluster file, so the ports can no longer change.
- */
-const FIXED_PORTS_FILE = 'demo.fixed-ports';
 
 /**
  * Writes the demo's cluster file, and its secret at the first start. A later start may add regions and change
@@ -56,7 +51,7 @@ export function prepareClusterFile(text: string, { dataDir, engine, hasCache, is
     ...(engine === 'postgres' ? [PASSWORD_FILE] : []),
   ];
   loadOwnFiles(dataDir).register([
-    ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE, FIXED_PORTS_FILE],
+    ...[CLUSTER_FILE, PARTIAL_FILE, CONTROL_FILE],
     // A secret that the user has provided is only read, and remains the user's file.
     ...secrets.filter((name) => !existsSync(join(dataDir, name))),
     ...nodes.flatMap((node) => filesOfNode(node, engine)),
@@ -155,11 +150,6 @@ function regionsWithData({ regions }: ClusterFile, dataDir: string): ClusterFile
   return regions.filter(({ nodes }) => nodes.some(({ name }) => nodeHasFiles(name, dataDir)));
 }
 
-/** Marks the demo's ports as unchangeable. Called when an online layout change has started. */
-export function pinPorts(dataDir: string): void {
-  writeFileSync(join(dataDir, FIXED_PORTS_FILE), '');
-}
-
 /** @throws SettingError for an unknown region */
 export function lookUpRegionLocation(region: string): MeasuredRegion {
   const place = findMeasuredRegion(region);
@@ -173,7 +163,7 @@ export function lookUpRegionLocation(region: string): MeasuredRegion {
 
 /** @throws SettingError if the settings are incompatible with the regions that already have data */
 function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSettings): void {
-  const { places, dataDir, engine, nodesPerRegion, basePort } = settings;
+  const { places, dataDir, engine, nodesPerRegion } = settings;
   const [first] = oldRegions;
   if (!first) return;
   const oldEngine = engineOfNodes(nodesOf({ regions: oldRegions }));
@@ -187,12 +177,6 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
     throw new SettingError(
       dataDir,
       `holds data for --nodes-per-region ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
-    );
-  const oldPort = basePortOf({ regions: oldRegions });
-  if (oldPort !== basePort && existsSync(join(dataDir, FIXED_PORTS_FILE)))
-    throw new SettingError(
-      dataDir,
-      `holds a demo whose layout was changed, so its ports can no longer change; use --base-port ${oldPort}, or delete the data with --reset`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);

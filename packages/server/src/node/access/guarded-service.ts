@@ -105,7 +105,6 @@ export function guardedService(service: Service, client: GuardedClient, mode: Ac
 /** A node caches one for each of many users, so a sub-service is wrapped only when it is first used. */
 class GuardedService implements Omit<Service, SubServiceName> {
   readonly node: Service['node'];
-  readonly region: Service['region'];
   readonly client: Service['client'];
   readonly #service: Service;
   readonly #name: string;
@@ -115,12 +114,15 @@ class GuardedService implements Omit<Service, SubServiceName> {
 
   constructor(service: Service, client: GuardedClient, guard: ClientGuard, log: AccessLog) {
     this.node = service.node;
-    this.region = service.region;
     this.client = client.isAuthenticated ? client : undefined;
     this.#service = service;
     this.#name = client.name;
     this.#guard = guard;
     this.#log = log;
+  }
+
+  get region(): Service['region'] {
+    return this.#service.region;
   }
 
   static {

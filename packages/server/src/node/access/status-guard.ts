@@ -59,5 +59,7 @@ export function guardedByStatus<FullService extends Service>(
       part,
       Object.fromEntries(Object.keys(PERMISSIONS[part]).map((call) => [call, guardedMethod(part, call)])),
     ]);
-  return { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataSubServiceName>) };
+  const guarded = { ...service, ...(Object.fromEntries(subServices) as Pick<Service, DataSubServiceName>) };
+  // The agreed layout, which the node loads later, may name another region than the cluster file.
+  return Object.defineProperty(guarded, 'region', { get: () => service.region });
 }

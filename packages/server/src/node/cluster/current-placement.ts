@@ -3,8 +3,17 @@ import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { ChangingPlacement } from '@meridian/core/cluster/placement/changing-placement';
-import { nodesIn, withFileNodes } from '@meridian/core/cluster/placement/file-nodes';
-import type { Layout, LayoutNode, LayoutRegion, LayoutStore, Placement } from '@meridian/core/cluster/placement/layout';
+import { completeFromFiles, nodesIn, withFileNodes } from '@meridian/core/cluster/placement/file-nodes';
+import {
+  haveSameRegionsAndStores,
+  type Layout,
+  type LayoutNode,
+  type LayoutRegion,
+  type LayoutStore,
+  layoutFingerprint,
+  type PlacedRegion,
+  type Placement,
+} from '@meridian/core/cluster/placement/layout';
 import type { Hash64, Partition } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
 
@@ -12,11 +21,12 @@ import { PlacementTable } from '@meridian/core/cluster/placement/placement-table
 const NO_RING = { stores: [], tokens: [] } as const;
 
 /**
- * The placement of keys that this node currently uses. It comes from the cluster file until the layout is first changed online, and from
- * the agreed layout after that. During a change, it lists the regions, stores and nodes of both the old and the new layout.
+ * The placement of keys that this node currently uses. It comes from the cluster file until the node adopts another
+ * layout. During a change, it lists the regions, stores and nodes of both the old and the new layout.
  */
 export class CurrentPlacement extends PlacementTable {
   readonly #hash: Hash64;
+  readonly #lastRegions: readonly LayoutRegion[];
   /**
    * The table for looking up regions, stores and nodes by name. During a layout change it lists those of
    * both layouts, and has no hash rings, so it cannot be used to find a key's replicas.
@@ -30,14 +40,41 @@ export class CurrentPlacement extends PlacementTable {
   #tables = new Map<string, PlacementTable>();
   /** The nodes of the cluster file, updated by the layout changes since the start. */
   #fileNodes: readonly LayoutNode[];
+  /** The regions of the layout that is in force until the first online change. */
+  firstRegions: readonly PlacedRegion[];
+  /** Whether the cluster file has had the stores of an adopted layout. `undefined` before the first adoption. */
+  #hasFileMatched: boolean | undefined;
 
-  constructor(clusterFileTable: PlacementTable, hash: Hash64) {
+  /** `lastRegions`, those of the node's previous start, supply the nodes of the stores that the cluster file omits. */
+  constructor(clusterFileTable: PlacementTable, hash: Hash64, lastRegions: readonly LayoutRegion[] = []) {
     // The base class needs no rings, because the overrides below delegate to other tables.
     super(clusterFileTable.layout, hash, () => NO_RING);
     this.#hash = hash;
     this.#byName = clusterFileTable;
-    this.#fileNodes = nodesIn(clusterFileTable.layout.regions);
+    this.#lastRegions = lastRegions;
+    const omitted = nodesIn(lastRegions).filter(({ store }) => clusterFileTable.regionOfStore(store) === undefined);
+    this.#fileNodes = [...nodesIn(clusterFileTable.layout.regions), ...omitted];
     this.#stableTable = clusterFileTable;
+    this.firstRegions = clusterFileTable.layout.regions;
+  }
+
+  /**
+   * Whether the cluster file has other stores than the layout. A file that was right for an earlier layout does not
+   * count, because the node does not read its file again after a change.
+   */
+  get isFileDifferent(): boolean {
+    return this.#hasFileMatched === false && !this.change;
+  }
+
+  /** Adopts the layout of a cluster that was never changed online, and returns whether it places keys differently. */
+  adoptFirstLayout(regions: readonly PlacedRegion[]): boolean {
+    const file = super.layout.regions;
+    this.#hasFileMatched = haveSameRegionsAndStores(file, regions);
+    if (layoutFingerprint({ regions }) === layoutFingerprint({ regions: this.firstRegions })) return false;
+    this.firstRegions = regions;
+    this.#byName = this.#buildTable(completeFromFiles(regions, [file, this.#lastRegions]));
+    this.#stableTable = this.#byName;
+    return true;
   }
 
   /**
@@ -48,6 +85,10 @@ export class CurrentPlacement extends PlacementTable {
     const { phase, isCancelled } = running;
     const { before, after, fileNodes } = withFileNodes(running, this.#fileNodes);
     this.#fileNodes = fileNodes;
+    this.#hasFileMatched ||= haveSameRegionsAndStores(
+      super.layout.regions,
+      phase === 'stable' || isCancelled ? after : before,
+    );
     const tables = [before, after].map((regions) => [JSON.stringify(regions), regions] as const);
     this.#tables = new Map(
       tables.map(([text, regions]) => [text, this.#tables.get(text) ?? this.#buildTable(regions)]),

@@ -158,6 +158,10 @@ export class Peer {
    * as down, because they would count different replicas as a majority, and omit the wrong keys from their streams.
    */
   hasDifferentPlacement = false;
+  /** Whether its cluster file has other stores than the layout that it runs. */
+  hasOtherFile = false;
+  /** The writes of gone store ids that its dead rows have, beyond its claims. */
+  unclaimedWrites: VersionVector = EMPTY_VECTOR;
   /** Whether the peer's disk, or this node's, was declared lost. The two nodes then exchange only pings. */
   isFenced = false;
   /** The progress of the peer's store in an online layout change. */
@@ -213,8 +217,8 @@ export const NO_PROGRESS: LayoutProgress = { epoch: 0, isDone: true };
 
 /** What a node reports about the layout. */
 export interface PeerLayout {
-  /** The fingerprint of the layout in its cluster file. */
-  readonly fileFingerprint: number;
+  /** The fingerprint of its first layout. */
+  readonly fingerprint: number;
   /** The stores that the node cannot reach. */
   readonly unreachable: readonly StoreName[];
 }

@@ -9,6 +9,7 @@ import {
 } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { placeKeysDifferently } from '../layout/other-layout.testing.ts';
 
 const KEYS = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
 const NAMES = {
@@ -83,12 +84,7 @@ describe('quorum writes', () => {
 
   it('are not confirmed by a node with another cluster file, which may not keep the key', () =>
     onCluster({ us: 1, eu: 1 }, async (cluster) => {
-      cluster.changeClusterFile((region) => ({
-        ...region,
-        stores: region.stores.map((one) => ({ ...one, capacity: 2 })),
-      }));
-      cluster.crash('eu-1');
-      await cluster.start('eu-1');
+      placeKeysDifferently(cluster, 'eu-1');
       await cluster.settle();
       expect(await codeOf(cluster.put('us-1', 'key', 'value', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
     }));

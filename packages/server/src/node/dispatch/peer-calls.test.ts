@@ -17,6 +17,7 @@ import {
 import { expect, it } from 'vitest';
 import { holdBack, isolate, until } from '../../../../../test/simulation/scenarios/staging.testing.ts';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { placeKeysDifferently } from '../layout/other-layout.testing.ts';
 import { permitExpired } from '../runtime/errors.ts';
 import { storedKey } from '../store/context.testing.ts';
 
@@ -103,12 +104,7 @@ it.each(['another cluster file', 'another phase of a change'])(
       await expectAll(cluster, data, ANSWERED);
       const extras: Extras = difference === 'another cluster file' ? [] : [[EXTRA.epoch, 2]];
       if (extras.length === 0) {
-        cluster.crash('ap-1');
-        cluster.changeClusterFile((region) => ({
-          ...region,
-          stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
-        }));
-        await cluster.start('ap-1');
+        placeKeysDifferently(cluster, 'ap-1');
         await cluster.settle();
       }
       await expectAll(cluster, data, REJECTED, extras);

@@ -5,6 +5,7 @@ import * as wire from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
+import { placeKeysDifferently } from '../layout/other-layout.testing.ts';
 import { changeTo, heldAt, startNew } from '../layout/rebalance/changing-cluster.testing.ts';
 
 const TWO_REGIONS = { us: 1, eu: 1 };
@@ -70,15 +71,10 @@ it('exchanges no data with a node whose cluster file differs', () =>
     };
     await cluster.put('eu-1', 'key', 'value');
     await cluster.time.sleep(200);
-    cluster.crash('eu-1');
-    cluster.changeClusterFile((region) => ({
-      ...region,
-      stores: region.stores.map((store) => ({ ...store, capacity: 2 })),
-    }));
-    await cluster.start('eu-1');
+    placeKeysDifferently(cluster, 'eu-1');
     await cluster.time.sleep(2_000);
     cluster.passes = () => true;
-    expect(held).toHaveLength(1);
+    expect(held).not.toEqual([]);
     // A sender that does not know yet that the files differ would send this on the present stream.
     deliver(cluster, 'eu-1', wire.checkMessage(held[0]!.with(wire.REPLICATION_BATCH_FIELD.stream, stream)));
     expect(await askForStream(cluster, 'eu-1')).toMatchObject({ streams: false, answersPings: true });

@@ -11,9 +11,7 @@ import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, StoredRow, UpdateDecision, UpdateView } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { fingerprintOfRegions } from '../store/catalog/layout-fingerprint.ts';
 import type { NodeContext } from '../store/context.ts';
-import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
 import { summarizeRemovedRows, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
 import { scanNamespacePages } from '../store/rows/pages.ts';
 
@@ -29,7 +27,6 @@ type Dependencies = Pick<
   | 'incompleteStores'
   | 'localStore'
   | 'lostKeys'
-  | 'oldCopies'
   | 'status'
   | 'store'
   | 'storeChunks'
@@ -81,26 +78,6 @@ export class AbsentRecords {
     await store.shared?.refresh();
     const canVouch = wasCounted && this.#context.status.countsTowardQuorum && store.id === id;
     return [id, canVouch ? vectorToWire(claims) : [], areAbsent];
-  }
-
-  /**
-   * Like `onCall`, during an offline change, for keys of one namespace that this store held under the layout with this
-   * `fingerprint`. The change has reset the claims, so the summary of removed records takes their place.
-   */
-  async onCallForFormerLayout([, keys]: AbsentCall, fingerprint: number): Promise<AbsentResult> {
-    const { bootstrap, hashes, incompleteStores, localStore, oldCopies, store } = this.#context;
-    const areAbsent = (await localStore.readAllBytes(keys)).map(holdsNothing);
-    await store.shared?.refresh();
-    const { formerLayout } = oldCopies;
-    const wasComplete = formerLayout !== undefined && fingerprintOfRegions(formerLayout, hashes) === fingerprint;
-    const hasLostRows =
-      incompleteStores.includesThisStore ||
-      bootstrap.refillStartSequence !== undefined ||
-      isBootstrappingWithoutData(this.#context);
-    // Once it is bootstrapped, the store may erase the keys that it has handed over.
-    if (!wasComplete || hasLostRows || bootstrap.isBootstrapped()) return [store.id, [], areAbsent];
-    const removed = keys[0] === undefined ? undefined : localStore.removalSummaryOf(namespaceIdOf(keys[0]));
-    return [store.id, vectorToWire(new Map([...(removed?.seen ?? []), [store.id, store.sequence]])), areAbsent];
   }
 
   /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */

@@ -32,7 +32,7 @@ it.each([
     const {
       isBootstrapped,
       peerEpoch,
-      file: fileFingerprint,
+      file: fingerprint,
       isCarried,
       queuedBytes,
       origin,
@@ -46,7 +46,7 @@ it.each([
       storeName: 'eu',
       isBootstrapped,
       layoutProgress: { epoch: peerEpoch },
-      layout: { fileFingerprint },
+      layout: { fingerprint },
     });
     const [layout, replicas] = [{ epoch: 0 }, [{ store: 'eu', region: 'eu' }]];
     const claims = new AwaitedClaims(
@@ -54,7 +54,7 @@ it.each([
         clock,
         self: { store: 'us', region: 'us' },
         store: { id: 'us.a' },
-        layoutFingerprint: 1,
+        layoutFingerprint: () => 1,
         appliedSequences: { areSessionsInUse: false },
         bootstrap: { isBootstrapped: () => true },
         catalog: { layout, replicas: () => replicas },

@@ -18,7 +18,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and the data that it may lack.
   | ('store' | 'localStore' | 'storeChunks' | 'waitUntilWritable')
-  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'lostKeys' | 'oldCopies' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'lostKeys' | 'status')
   // The other replicas, and the means of reaching them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
   // The process.

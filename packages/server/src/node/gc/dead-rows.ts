@@ -26,10 +26,10 @@ export interface WaitingRow extends StoredRow {
   /** The replicas that have not yet reported all writes of the row, or not yet given an expiry promise for it. */
   readonly blockingStores: readonly StoreName[];
   /**
-   * Whether the row has a write of a lost disk (a store id that is no longer in use) beyond this store's claim for that
+   * The row's writes of a lost disk (a store id that is no longer in use) beyond this store's claim for that
    * disk, such as write 50 with a claim of 40. The disk cannot send the writes in between, so the wait will be long.
    */
-  readonly needsLostDiskWrite?: boolean;
+  readonly unclaimedWrites?: VersionVector;
 }
 
 /**
@@ -45,8 +45,8 @@ export function classifyDeadRows(
   const ownReport = { id: store.id, claims: ownClaims, pastMs: readExpiryPromise(store).pastMs };
   const isLostDisk = (id: StoreId) =>
     id !== store.id && peers.nodesOf(storeNameOf(id)).every(({ storeId }) => storeId !== id);
-  const hasLostWrite = (vector: VersionVector) =>
-    [...vector].some(([id, sequence]) => sequenceIn(ownClaims, id) < sequence && isLostDisk(id));
+  const unclaimedIn = (vector: VersionVector): VersionVector =>
+    new Map([...vector].filter(([id, sequence]) => sequenceIn(ownClaims, id) < sequence && isLostDisk(id)));
   const removable: RemovableRow[] = [];
   const waiting: WaitingRow[] = [];
   for (const row of rows) {
@@ -70,7 +70,7 @@ export function classifyDeadRows(
           ),
       );
     if (blockingStores.length === 0) removable.push({ ...row, vector });
-    else waiting.push({ ...row, blockingStores, needsLostDiskWrite: hasLostWrite(vector) });
+    else waiting.push({ ...row, blockingStores, unclaimedWrites: unclaimedIn(vector) });
   }
   return { removable, waiting };
 }

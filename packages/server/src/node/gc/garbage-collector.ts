@@ -14,7 +14,7 @@
 import type { Sequence, StoreName } from '@meridian/core/base/ids';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { descends, sameVector } from '@meridian/core/record/causality/version-vector';
+import { descends, sameVector, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type {
@@ -106,6 +106,8 @@ interface Collaborators {
    * their tombstones.
    */
   readonly mayRemoveUpTo: () => Sequence;
+  /** Called after each pass with the writes of lost disks that keep rows from being removed. */
+  readonly onUnclaimedWrites: (writes: VersionVector) => void;
   readonly everyMs: number;
 }
 
@@ -194,6 +196,7 @@ export class GarbageCollector {
         await this.#scanSection(this.#skippedExpiredPages, expiryCutoffMs, lastDeletedPageStart, pass);
     } else if (isAssignedHere && (await this.#hasDeadRows())) return; // Removal is blocked, so let the lag grow.
     this.#waiting = pass.waiting;
+    this.#collaborators.onUnclaimedWrites(pass.waiting.unclaimedWrites);
     // The lag grows only if most removals failed. A few always fail, because clients write the keys again.
     if (pass.failedRemovals <= pass.usefulRows) this.#doneUpToMs = pass.startedAtMs;
   }
@@ -278,7 +281,7 @@ export class GarbageCollector {
     // `blockedRows` wait for other replicas. That takes long if a replica is down, or if this store may have missed
     // writes of a lost disk that the row depends on.
     const isStuck = blockedRows.every(
-      (row) => row.needsLostDiskWrite || row.blockingStores.some((name) => this.#isDown(name)),
+      (row) => row.unclaimedWrites?.size || row.blockingStores.some((name) => this.#isDown(name)),
     );
     if (!isDone || !isStuck) {
       pass.rowsToReread += blockedRows.length;
@@ -293,14 +296,19 @@ export class GarbageCollector {
     );
     return {
       waiting,
-      mayBeDue: this.#createRescanTest(retention.remainingRetention(retained), downStores, firstNotBackedUp),
+      mayBeDue: this.#createRescanTest(
+        retention.remainingRetention(retained),
+        downStores,
+        firstNotBackedUp,
+        waiting.unclaimedWrites,
+      ),
     };
   }
 
   /**
    * Returns a test of whether a skipped page must be scanned again. It becomes true when the catalog changes, or when a
-   * wait may be over: a retention period has ended, a store is back, or the backup has advanced. It also becomes true
-   * after `RESCAN_AFTER_MS`, or after `retained.slackMs` (how long the rows may outstay their retention) if that is
+   * wait may be over: a retention period has ended, a store is back, a claim or the backup has advanced. It also
+   * becomes true after `RESCAN_AFTER_MS`, or after `retained.slackMs` (how long the rows may outstay their retention) if that is
    * longer.
    * This is a separate method, so that the returned closure does not keep the page's rows in memory.
    */
@@ -308,14 +316,16 @@ export class GarbageCollector {
     retained: RemainingRetention,
     downStores: readonly StoreName[],
     firstNotBackedUp: number,
+    unclaimedWrites: VersionVector,
   ): () => boolean {
-    const { catalog, clock } = this.#context;
+    const { appliedSequences, catalog, clock } = this.#context;
     const { fingerprint } = catalog;
     const rescanAtMs = clock.monotonicMs() + Math.max(RESCAN_AFTER_MS, retained.slackMs);
     return () =>
       clock.monotonicMs() >= rescanAtMs ||
       catalog.fingerprint !== fingerprint ||
       retained.isOver() ||
+      [...unclaimedWrites].some(([id, sequence]) => appliedSequences.appliedSequenceOf(id) >= sequence) ||
       downStores.some((store) => !this.#isDown(store)) ||
       firstNotBackedUp <= this.#collaborators.mayRemoveUpTo();
   }

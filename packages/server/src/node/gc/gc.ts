@@ -31,8 +31,6 @@ import { WriteThrottle } from './write-throttle.ts';
 
 export {
   adoptPeerRemovalSummaries,
-  type Dependencies as RegisterRemovalSources,
-  removeRegistersBelowPeerFloors,
   removeStaleGainedRegisters,
 } from './removed-elsewhere.ts';
 export type { KeyEffect } from './throttle-period.ts';
@@ -41,7 +39,7 @@ type Dependencies = Pick<
   NodeContext,
   // The store, and the state that tracks which data it may be missing.
   | ('store' | 'localStore' | 'storeChunks' | 'valueCompressor')
-  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'oldCopies' | 'status')
+  | ('appliedSequences' | 'bootstrap' | 'losses' | 'lostKeys' | 'incompleteStores' | 'status')
   // The other replicas.
   | ('self' | 'catalog' | 'peers' | 'links' | 'calls')
   // The process.
@@ -67,7 +65,7 @@ interface Collaborators {
    * Anti-entropy, which *compares* two stores. The last writes of a lost disk spread only through comparisons, so
    * removal must know which comparisons are done.
    */
-  readonly repair: Pick<Repair, 'pendingComparisons' | 'claimsOfLostStores' | 'compareInBootstrap'>;
+  readonly repair: Pick<Repair, 'pendingComparisons' | 'claimsOfLostStores' | 'unclaimedWrites' | 'compareInBootstrap'>;
   /** Picks the node that collects garbage, if several nodes share the store. */
   readonly absentRecords: AbsentRecords;
   readonly linkOwner: LinkOwner;
@@ -126,6 +124,7 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
     registerGc,
     linkOwner,
     mayRemoveUpTo: collaborators.backedUpTo,
+    onUnclaimedWrites: (writes) => repair.unclaimedWrites.record(writes),
     everyMs,
   });
   const erasure = new Erasure(context, { retention, collector, markerSweep, chosenFlags, purge, leftoverBytes });

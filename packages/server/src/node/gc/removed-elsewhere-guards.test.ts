@@ -41,7 +41,6 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
   removedRegisters.add(store, namespaceIdOf(KEY), []);
   const context = stub<NodeContext>({
     self: { store: 'us' },
-    oldCopies: {},
     bootstrap: { isBootstrapped: () => given.isBootstrapped ?? false },
     clusterClock: { wallMs: () => 1_234 },
     localStore: { removedSummaries: new RemovedSummaries(), removedRegisters },

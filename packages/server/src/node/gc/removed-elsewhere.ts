@@ -21,7 +21,6 @@ import {
   type RecordKey,
   recordKey,
   type StoreName,
-  storeNameOf,
 } from '@meridian/core/base/ids';
 import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
@@ -37,30 +36,21 @@ import {
   removedResult,
 } from '@meridian/core/protocol/calls';
 import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
-import { EMPTY_VECTOR, join, meet, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import { decodeScope, encodeScope, mergeRemovedWrites } from '@meridian/core/replication/removed-writes';
 import type { StoredRow } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { isBootstrappingWithoutData } from '../store/health/readiness.ts';
-import { updateStreamPositions } from '../store/metadata/positions.ts';
 import { entriesToRaiseFloor, readNamespaceFloor } from '../store/metadata/register-floors.ts';
 import { type RemovalSummary, untracedRemovalEntry } from '../store/metadata/removed-summaries.ts';
 import { scanNamespacePages } from '../store/rows/pages.ts';
 
-export type Dependencies = ClusterView &
+type Dependencies = ClusterView &
   Pick<
     NodeContext,
-    | 'bootstrap'
-    | 'calls'
-    | 'clusterClock'
-    | 'incompleteStores'
-    | 'localStore'
-    | 'losses'
-    | 'lostKeys'
-    | 'oldCopies'
-    | 'storeChunks'
+    'bootstrap' | 'calls' | 'clusterClock' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
   >;
 
 const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
@@ -127,7 +117,7 @@ export async function removeCopiedOldRecords(
 
 /**
  * Fetches the peers' floors and vectors of removed records for the namespaces `ids`, and saves them on disk.
- * Peers that are still bootstrapping are asked too, because after a change to the cluster file all stores bootstrap
+ * Peers that are still bootstrapping are asked too, because several stores may bootstrap
  * simultaneously. `mayFinishWithout` returns whether it is safe to continue without the unreachable peers.
  */
 export async function adoptPeerRemovalSummaries(
@@ -155,13 +145,6 @@ export async function adoptPeerRemovalSummaries(
   const responses = await Promise.all(
     nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)),
   );
-  if (unreachable.length === 0 && context.oldCopies.isCopyingForOfflineChange) {
-    const ofPeers = responses.flatMap(([, removed]) => removed.map(([, seen]) => vectorFromWire(seen)));
-    await claimRemovedWrites(context, [
-      ...ofPeers,
-      ...ids.flatMap((id) => localStore.removalSummaryOf(id)?.seen ?? []),
-    ]);
-  }
   await store.update([], (view) => {
     const metadata = new Map<string, string>();
     const removedByNamespace = new Map<NamespaceId, RemovalSummary>();
@@ -185,21 +168,6 @@ export async function adoptPeerRemovalSummaries(
       metadata.set(name, text);
     return { writes: [], metadataEntries: metadata, result: undefined };
   });
-}
-
-/**
- * An offline change resets the claims of all stores, and no stream rebuilds those about ids that are gone. Without them,
- * a deleted value of such an id would count as new when a snapshot brings it back. The summaries of `removed` records
- * tell how far the stores had merged each id, and this store has now read all stores. A store that is named in a loss is
- * left out, because it may return with writes that no other store ever had.
- */
-function claimRemovedWrites({ losses, store }: Dependencies, removed: readonly VersionVector[]): Promise<void> {
-  const lostStores = losses.known.flatMap(({ stores }) => stores);
-  return updateStreamPositions(store, (view) =>
-    [...removed.reduce(join, EMPTY_VECTOR)]
-      .filter(([id]) => id !== store.id && !view.position(id) && !lostStores.includes(storeNameOf(id)))
-      .map(([id, sequence]) => [id, { cursor: sequence, applied: sequence, isFilled: true }]),
-  );
 }
 
 /**
@@ -273,18 +241,6 @@ export async function removeStaleGainedRegisters(
     const removable = rows.filter(({ key }) => isRemovedByPeers(context, key, absentFrom.get(key)));
     if (removable.length > 0) await removeRegisters(context, id, removable, () => catalog.layout.epoch !== epoch);
   }
-}
-
-/** During a bootstrap: removes the registers that some stores lack, and that those stores can have garbage-collected. */
-export async function removeRegistersBelowPeerFloors(
-  context: Dependencies,
-  id: NamespaceId,
-  rows: readonly StoredRow[],
-  absentFrom: ReadonlyMap<RecordKey, ReadonlySet<StoreName>>,
-): Promise<void> {
-  const absent = rows.filter((row) => absentFrom.get(row.key)?.size && hasValue(row));
-  const removable = await filterBelowPeerFloors(context, id, absent, absentFrom);
-  if (removable.length > 0) await removeRegisters(context, id, removable);
 }
 
 /** True for a tombstone too. A register without an accepted value holds only a Paxos promise. */

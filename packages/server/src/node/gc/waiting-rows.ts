@@ -1,4 +1,5 @@
 import type { StoreName } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { unwrapOverwrite } from '@meridian/core/record/legacy/sibling-kinds';
 import { decodeRowAsRecord, hiddenFromReadsAtMs } from '@meridian/core/replication/stored-record';
 import type { GcHealth } from '../service/status.ts';
@@ -16,10 +17,13 @@ const UNKNOWN_TIME = Number.POSITIVE_INFINITY;
 export class WaitingRowCounts {
   keys = 0;
   bytes = 0;
+  /** The highest of the rows' `unclaimedWrites`. */
+  unclaimedWrites = EMPTY_VECTOR;
   readonly #byStore = new Map<StoreName, WaitingForStore>();
 
   add(rows: readonly WaitingRow[]): void {
-    for (const { key, record, blockingStores } of rows) {
+    for (const { key, record, blockingStores, unclaimedWrites } of rows) {
+      if (unclaimedWrites?.size) this.unclaimedWrites = join(this.unclaimedWrites, unclaimedWrites);
       const bytes = 2 * key.length + record.length;
       this.keys += 1;
       this.bytes += bytes;
@@ -35,6 +39,7 @@ export class WaitingRowCounts {
   addCounts(other: WaitingRowCounts): void {
     this.keys += other.keys;
     this.bytes += other.bytes;
+    this.unclaimedWrites = join(this.unclaimedWrites, other.unclaimedWrites);
     for (const waiting of other.#byStore.values()) this.#addToStoreTotal(waiting);
   }
 

@@ -188,7 +188,11 @@ export class Heartbeat {
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
   #buildCommonFields(losses = this.#context.losses.unaccepted): Extras {
     this.#claims.snapshot(this.#context.appliedSequences.claims());
-    const state = buildOwnStateFields(this.#context, this.#collaborators.layout, losses, this.#isLeaving);
+    const unclaimed = this.#collaborators.repair.unclaimedWrites.own;
+    const state: Extras = [
+      ...buildOwnStateFields(this.#context, this.#collaborators.layout, losses, this.#isLeaving),
+      ...(unclaimed.size === 0 ? [] : [[EXTRA.unclaimedWrites, vectorToWire(unclaimed)] as const]),
+    ];
     if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
     // The sequence up to which all other stores have acknowledged this store's writes.
     return [...state, [EXTRA.deliveredUpTo, this.#collaborators.replication.sender.deliveredTo()]];
@@ -245,14 +249,16 @@ export class Heartbeat {
     if (isFirstPing) identity.onFirstHello(false);
   }
 
-  /**
-   * Whether the peer's cluster file places keys differently. That matters only until a layout has been agreed, that is,
-   * while the epoch (the layout's version) is 0.
-   */
+  /** Call this when this node has adopted another layout. */
+  compareLayouts(): void {
+    for (const peer of this.#context.peers.all()) peer.hasDifferentPlacement = this.#hasDifferentPlacement(peer);
+  }
+
+  /** Whether the peer has another first layout. After an online change, the epochs are compared instead. */
   #hasDifferentPlacement({ layout, layoutProgress }: Peer): boolean {
     const { catalog, layoutFingerprint } = this.#context;
-    const areFilesInUse = catalog.layout.epoch === 0 && layoutProgress.epoch === 0;
-    return areFilesInUse && layout !== undefined && layout.fileFingerprint !== layoutFingerprint;
+    const isFirstLayout = catalog.layout.epoch === 0 && layoutProgress.epoch === 0;
+    return isFirstLayout && layout !== undefined && layout.fingerprint !== layoutFingerprint();
   }
 
   #onPong(peer: Peer, pong: Pong): void {

@@ -9,7 +9,7 @@ type Dependencies = Pick<NodeContext, 'log' | 'losses' | 'peers' | 'store'>;
 
 export interface HelloCollaborators {
   readonly replication: Pick<Replication, 'identity' | 'receiver'>;
-  readonly repair: Pick<Repair, 'pendingComparisons'>;
+  readonly repair: Pick<Repair, 'pendingComparisons' | 'unclaimedWrites'>;
 }
 
 /**

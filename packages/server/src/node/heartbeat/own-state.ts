@@ -24,6 +24,7 @@ export type StateSources = ProblemSources &
     | 'bootstrap'
     | 'catalog'
     | 'clock'
+    | 'isFileDifferent'
     | 'layoutFingerprint'
     | 'oldCopies'
     | 'self'
@@ -45,8 +46,7 @@ export function buildOwnStateFields(
   // A bootstrapping peer normally waits to copy this store's data, which may include acknowledged writes. It need not
   // if this store was retired and is back with a new disk, because that disk has never been part of a quorum.
   const isBackWithNewDisk = catalog.layout.isRetiredAndAway(self.store) && bootstrap.isNeverBootstrapped;
-  // `layoutFingerprint` is a hash of how this node's cluster file places keys.
-  const layout: AnnouncedLayout = [layoutFingerprint, peers.unreachableStores()];
+  const layout: AnnouncedLayout = [layoutFingerprint(), peers.unreachableStores()];
   const { state } = status;
   const problems = listNodeProblems(context)
     .slice(0, PROBLEMS_MAX)
@@ -86,6 +86,7 @@ export function buildOwnStateFields(
     ...(rollback ? [[EXTRA.rollback, rollback] as const] : []),
     ...(isBackWithNewDisk ? [[EXTRA.neverBootstrapped, true] as const] : []),
     ...(context.oldCopies.isClean ? [[EXTRA.isClean, true] as const] : []),
+    ...(context.isFileDifferent() ? [[EXTRA.hasOtherFile, true] as const] : []),
   ];
   // The *epoch* is the version of the agreed layout, or 0 if there is none. Each phase of a layout change raises it.
   if (catalog.layout.epoch === 0) return commonFields;

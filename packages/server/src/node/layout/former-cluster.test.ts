@@ -20,7 +20,7 @@ const KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 const FORMER = layoutOf(THREE_REGIONS);
 const ALONE = { ...layoutOf({ us: 1 }), cluster: 'copy' };
 const RENAMED = { ...FORMER, cluster: 'shop' };
-const FIRST = buildLayoutDefinition(FORMER, undefined);
+const FIRST = buildLayoutDefinition(FORMER);
 const CHANGED = withStableLayout(FIRST, FORMER.regions);
 
 async function join(store: Store, definition: LayoutDefinition): Promise<void> {
@@ -33,7 +33,7 @@ it.each([
   ['replaces the first layout of a copy', FIRST, ALONE, true],
   ['replaces the changed layout of a copy', CHANGED, ALONE, true],
   ['keeps the layout of a renamed cluster', CHANGED, RENAMED, false],
-  ['keeps the layout of a renamed single node', buildLayoutDefinition(ALONE, undefined), ALONE, false],
+  ['keeps the layout of a renamed single node', buildLayoutDefinition(ALONE), ALONE, false],
   ['changes nothing under the same name', CHANGED, { ...ALONE, cluster: FORMER.cluster }, false],
 ])('adoption %s', (_title, definition, file, isReplaced) =>
   onStore(async ({ store }) => {

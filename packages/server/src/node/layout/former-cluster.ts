@@ -17,6 +17,7 @@ import { CLUSTER_ENTRY } from '../cluster/membership.ts';
 import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
 import { encodeDefinition, parseDefinition } from '../store/catalog/stored-definition.ts';
 import { isFenced } from '../store/losses/losses.ts';
+import { LAST_LAYOUT_ENTRY } from '../store/metadata/last-layout-entry.ts';
 
 const LAYOUT_KEY = definitionKey(LAYOUT_DEFINITION_NAME);
 /** The metadata entry with the name of the cluster that a copy has left. */
@@ -53,6 +54,7 @@ export async function ensureStoreOfCluster(store: Store, file: Layout, adoptFrom
     metadataEntries: new Map([
       [CLUSTER_ENTRY, file.cluster],
       [LEFT_CLUSTER_ENTRY, owner],
+      [LAST_LAYOUT_ENTRY, JSON.stringify(file.regions)],
     ]),
     result: undefined,
   }));
@@ -65,8 +67,8 @@ export async function ensureStoreOfCluster(store: Store, file: Layout, adoptFrom
 function isCopy(store: Store, stored: LayoutDefinition | undefined, file: Layout): boolean {
   const [node, ...others] = file.regions.flatMap(({ nodes }) => nodes);
   if (others.length > 0) return false;
-  if (isFenced(store)) return true;
-  if (!stored?.running) return stored !== undefined && !isSameLayout(file, stored);
+  if (isFenced(store) || !stored || !isSameLayout(file, stored)) return true;
+  if (!stored.running) return false;
   const { before, after, phase } = stored.running;
   return [...after, ...(phase === 'stable' ? [] : before)].some(({ nodes }) =>
     nodes.some(({ name }) => name !== node?.name),

@@ -12,7 +12,7 @@ const EU = 'eu-1' as StoreName;
 const LOST = 'eu-1.old' as StoreId;
 const BACK = 'eu-1.new' as StoreId;
 
-const first = buildLayoutDefinition(layoutOf({ us: 1, eu: 1, ap: 1 }), undefined);
+const first = buildLayoutDefinition(layoutOf({ us: 1, eu: 1, ap: 1 }));
 const retired = withStoreRetired(first, EU, [LOST], 7);
 const returned = withStoreReturned(retired, BACK) as typeof retired;
 
@@ -50,14 +50,6 @@ describe('a retired store', () => {
   });
 });
 
-describe('a definition', () => {
-  it('has a higher version than the one before, and than the file', () => {
-    const file = layoutOf({ us: 1 });
-    expect(buildLayoutDefinition(file, undefined).version).toBe(1);
-    expect(buildLayoutDefinition({ ...file, version: 5 }, undefined).version).toBe(5);
-    expect(buildLayoutDefinition({ ...file, version: 2 }, retired)).toMatchObject({
-      version: 3,
-      retired: retired.retired,
-    });
-  });
+it('the first definition has the version of the file', () => {
+  expect(buildLayoutDefinition({ ...layoutOf({ us: 1 }), version: 5 }).version).toBe(5);
 });

@@ -35,61 +35,42 @@ describe('the agreed layout', () => {
     });
   });
 
-  it('follows a changed file once all nodes were started with it', async () => {
+  it('stays when all nodes are started with an edited file, and all name those that differ', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       weigh(cluster, 'eu', 2);
       await restartAll(cluster);
       for (const node of NODES)
         expect(await layoutAt(cluster, node)).toMatchObject({
-          version: 2,
-          regions: [{}, { stores: [{ capacity: 2 }] }, {}],
-          differingNodes: [],
+          version: 1,
+          regions: [{}, { stores: [{ capacity: 1 }] }, {}],
+          differingNodes: NODES.toSorted(),
         });
+    });
+  });
+
+  it('is not made while the nodes of a new cluster have different files', async () => {
+    const giveOtherFile = (cluster: TestCluster): void => {
+      cluster.member('us-1').file = cluster.simulated.layout;
+      weigh(cluster, 'eu', 2);
+    };
+    const play = async (cluster: TestCluster): Promise<void> => {
+      await expect(cluster.get('eu-1', 'key')).rejects.toThrow('give all nodes the same cluster file');
+      cluster.member('us-1').file = undefined;
       await restartAll(cluster);
-      expect(await layoutAt(cluster, 'us-1')).toMatchObject({ version: 2 });
-    });
+      expect(await layoutAt(cluster, 'us-1')).toMatchObject({ regions: [{}, { stores: [{ capacity: 2 }] }, {}] });
+    };
+    await onCluster(THREE_REGIONS, play, giveOtherFile);
   });
 
-  it('stays while nodes have different files, and all name those that differ', { tags: 'ci' }, async () => {
-    await onCluster(THREE_REGIONS, async (cluster) => {
-      weigh(cluster, 'eu', 2);
-      for (const node of ['us-1', 'eu-1']) {
-        cluster.crash(node);
-        await cluster.start(node);
-      }
-      await cluster.time.sleep(30_000);
-      for (const node of NODES)
-        expect(await layoutAt(cluster, node)).toMatchObject({ version: 1, differingNodes: ['eu-1', 'us-1'] });
-      // The two are a majority, but cannot tell whether the third is down, or cut off and still serving.
-      cluster.crash('ap-1');
-      await cluster.time.sleep(10_000);
-      expect(await layoutAt(cluster, 'us-1')).toMatchObject({ version: 1 });
-      await cluster.start('ap-1');
-      await cluster.time.sleep(30_000);
-      for (const node of NODES) expect(await layoutAt(cluster, node)).toMatchObject({ version: 2, differingNodes: [] });
-    });
-  });
-
-  it('keeps a node with an empty disk and another file from serving', async () => {
-    await onCluster(THREE_REGIONS, async (cluster) => {
-      weigh(cluster, 'eu', 2);
-      cluster.wipe('ap-1');
-      await cluster.start('ap-1');
-      await cluster.settle();
-      await expect(cluster.get('ap-1', 'key')).rejects.toThrow('has not agreed on');
-      await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
-    });
-  });
-
-  it('lets a shared store go on if one of its nodes has another file', async () => {
+  it('is run by a node of a shared store that has another file', async () => {
     await onCluster({ us: 1, eu: { sharing: 2 } }, async (cluster) => {
       weigh(cluster, 'eu', 2);
       cluster.crash('eu-1');
       await cluster.start('eu-1');
-      await cluster.time.sleep(30_000);
-      await expect(cluster.get('eu-1', 'key')).rejects.toThrow('has not agreed on');
+      await cluster.settle();
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
-      expect(await cluster.get('eu-2', 'key', { level: 'quorum' })).toEqual(['value']);
+      for (const node of ['eu-1', 'eu-2'])
+        expect(await cluster.get(node, 'key', { level: 'quorum' })).toEqual(['value']);
     });
   });
 });

@@ -1,6 +1,7 @@
 import type { RegionName, StoreName } from '@meridian/core/base/ids';
 import type { PlacedRegion } from '@meridian/core/cluster/placement/layout';
 import { describe, expect, it } from 'vitest';
+import { Operator } from '../../../../../test/simulation/changes/operator.ts';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 
 const KEYS = 40;
@@ -45,22 +46,11 @@ describe('the plan of a layout', () => {
   });
 
   it('leaves out old copies of keys that moved to another store', async () => {
-    await onCluster({ us: 2 }, async (cluster) => {
-      const grownFile = cluster.simulated.layout;
-      // us-1 was alone when the keys were written.
-      cluster.changeClusterFile((region) => ({
-        ...region,
-        stores: region.stores.slice(0, 1),
-        nodes: region.nodes.slice(0, 1),
-      }));
-      for (const node of ['us-1', 'us-2']) cluster.wipe(node);
-      await cluster.start('us-1');
-      await cluster.settle();
+    const operator = new Operator({ us: 1 });
+    const { cluster } = operator;
+    await operator.play({ us: 1 }, async () => {
       for (let at = 0; at < KEYS; at++) await cluster.put('us-1', `key-${at}`, 'value');
-      cluster.crash('us-1');
-      cluster.simulated.layout = grownFile;
-      for (const node of ['us-1', 'us-2']) await cluster.start(node);
-      await cluster.settle();
+      await operator.leaveOldCopies({ add: 'us-2' });
       const { regions } = await cluster.node('us-1').service.layout.plan(undefined, optionsOf());
       const held = KEYS / 2;
       for (const { keys } of regions[0]?.before?.stores ?? []) expect(Math.abs(keys - held)).toBeLessThan(held / 2);
@@ -88,7 +78,7 @@ describe('the plan of a layout', () => {
     });
   });
 
-  it('is rejected while the file of a node differs from the agreed layout', async () => {
+  it('is made while the file of a node differs from the agreed layout', async () => {
     await onCluster(THREE_REGIONS, async (cluster) => {
       cluster.changeClusterFile((region) => ({
         ...region,
@@ -98,7 +88,7 @@ describe('the plan of a layout', () => {
       await cluster.start('eu-1');
       await cluster.settle();
       for (const node of ['us-1', 'eu-1'])
-        expect(await codeOf(cluster.node(node).service.layout.plan(undefined, optionsOf()))).toBe('LAYOUT_CONFLICT');
+        expect(await codeOf(cluster.node(node).service.layout.plan(undefined, optionsOf()))).toBe('no error');
     });
   });
 });

@@ -39,7 +39,7 @@ const COUNTING_MS_MAX = 5_000;
  * Computes which data a layout change would move, without changing anything. `regions` is the new layout. If
  * it is omitted, the plan balances the data among the existing stores of each region.
  * @throws INVALID_BODY for an invalid layout; LAYOUT_CONFLICT if the change would lose data, replace all stores or
- * add a store that cannot join, if another change is in progress, or if the nodes have different layouts
+ * add a store that cannot join, or if another change is in progress
  */
 export async function planChange(
   context: Dependencies,
@@ -49,7 +49,6 @@ export async function planChange(
 ): Promise<LayoutPlanResult> {
   const { catalog, self, clock, hashes } = context;
   const { version } = await agreement.ensureAgreedLayout(options);
-  rejectDifferingNodes(agreement);
   if (catalog.layout.isChanging)
     throw new MeridianError(
       'LAYOUT_CONFLICT',
@@ -153,19 +152,6 @@ async function estimateUsage(
   if (!page) return undefined;
   const share = page.rows.filter(({ key }) => catalog.isHeldHere(key)).length / Math.max(1, page.rows.length);
   return { keys: keys * share, bytes: bytes * share };
-}
-
-/**
- * Rejects planning while cluster files differ from the agreed layout, because the plan would start from a layout that not all nodes use.
- */
-function rejectDifferingNodes(agreement: LayoutAgreement): void {
-  const nodes = agreement.differingNodes();
-  if (nodes.length === 0) return;
-  throw new MeridianError(
-    'LAYOUT_CONFLICT',
-    `The cluster files of ${nodes.join(', ')} list different stores than the agreed layout. Correct them first, and restart these nodes.`,
-    { nodes },
-  );
 }
 
 /** Returns a snapshot of the current placement, which stays the same even if a layout change starts during planning. */

@@ -7,6 +7,8 @@
 
 import { LAYOUT_DEFINITION_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
+import { nodesIn } from '@meridian/core/cluster/placement/file-nodes';
+import { layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import type { Transport } from '../../ports/transport.ts';
 import type { CurrentPlacement } from '../cluster/current-placement.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -21,9 +23,8 @@ import type { LayoutService } from '../service/layout.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { clusterIdJob } from './cluster-id.ts';
+import { FirstLayout } from './first-layout.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
-import { buildClusterFileChecks, type ClusterFileChecks } from './offline-change.ts';
-import { OfflineHandover } from './offline-handover.ts';
 import { oldCopyRemovalJob } from './old-copy-removal.ts';
 import { CatchUpBarrier } from './rebalance/catch-up-barrier.ts';
 import { deleteMovedRows } from './rebalance/cleaning.ts';
@@ -69,7 +70,7 @@ type Dependencies = Pick<
       | 'storeChunks'
     )
   // The cluster.
-  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'peers' | 'calls' | 'membership')
+  | ('self' | 'catalog' | 'placement' | 'layoutFingerprint' | 'isFileDifferent' | 'peers' | 'calls' | 'membership')
   // The process.
   | ('clock' | 'clusterClock' | 'lifecycle' | 'hashes' | 'log' | 'emptyStart' | 'status')
 >;
@@ -85,9 +86,13 @@ interface Collaborators {
   readonly defaultNamespace: DefaultNamespace;
   /** Whether watchers that read this store could not yet move to the new replicas. */
   readonly awaitsWatermark: () => boolean;
+  /** Called whenever the placement has changed, with the peers that have left the layout. */
+  readonly onSwitch: (departedPeers: readonly Peer[]) => void;
 }
 
-export interface LayoutManager extends ClusterFileChecks {
+export interface LayoutManager {
+  /** The layout that is in force until the first online change. */
+  readonly first: Pick<FirstLayout, 'start' | 'adopt' | 'save'>;
   /** Handles operators' layout requests, and moves of a namespace to other regions. */
   readonly requests: LayoutService & Pick<LayoutRequests, 'move' | 'status'>;
   /** Starts a layout change, and advances it through its phases. */
@@ -101,8 +106,8 @@ export interface LayoutManager extends ClusterFileChecks {
   readonly leftoverBytes: Pick<LeftoverBytes, 'eraseNow'>;
   /** How many keys and bytes this store has received in the running layout change. */
   copiedHere(): ReturnType<typeof copiedHere>;
-  /** Switches the node to a new layout phase. Returns the peers that have left the layout. */
-  switchToPhase(running: RunningLayout): readonly Peer[];
+  /** Switches the node to a new layout phase. */
+  switchToPhase(running: RunningLayout): void;
   /**
    * `news` sends the layout to nodes that are behind. `rebalancing` does this store's work in each phase, and `phases`
    * advances the cluster to the next phase. `wiring/background-tasks.ts` describes the others, and orders all of them.
@@ -110,7 +115,7 @@ export interface LayoutManager extends ClusterFileChecks {
   readonly tasks: Readonly<
     Record<
       | 'leftoverBytes'
-      | 'handover'
+      | 'first'
       | 'oldCopies'
       | 'agreement'
       | 'clusterId'
@@ -143,7 +148,25 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const changes = new LayoutChanges(context, agreement);
   const propagation = new LayoutPropagation(context);
   const connections = new LayoutConnections(context, collaborators.transport, propagation);
-  const handover = new OfflineHandover(context, { absentRecords, linkOwner, propagation, followAllAgain });
+  /** `mustBootstrap`: what the store has copied so far was chosen by another layout. */
+  const usePlacement = (mustBootstrap: boolean): readonly Peer[] => {
+    catalog.switchPlacement(placement.change);
+    storeChunks.onLayoutChange();
+    proposer.onLayoutChange();
+    if (lifecycle.isStarted) {
+      // Register the stores that are new in the layout, and so have no peer yet, with the replication sender.
+      sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.bestNodeOfStore(name) ? [] : name)));
+      if (mustBootstrap && placement.regionOfStore(self.store) !== undefined)
+        inBackground(log, 'bootstrapping', bootstrap.restart('the cluster has another layout').then(followAllAgain));
+    }
+    return peers.updateNodes(nodesIn(placement.layout.regions), self.node);
+  };
+  const first = new FirstLayout(context, placement, () => {
+    bootstrap.fingerprint = layoutFingerprint(placement.layout);
+    const departedPeers = usePlacement(!bootstrap.isBootstrapped());
+    connections.followFirstLayout();
+    collaborators.onSwitch(departedPeers);
+  });
   const clean = () => context.oldCopies.cleanWith(() => deleteMovedRows(context, leftoverBytes));
   const timer = new PhaseTimer(context.clock);
   const storeSteps = new StorePhaseRunner(context, {
@@ -195,25 +218,18 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     propagation,
     gainedKeys,
     leftoverBytes,
-    ...buildClusterFileChecks(context),
+    first,
     copiedHere: () => copiedHere(context),
     switchToPhase(running) {
       placement.adoptLayout(running);
-      catalog.switchPlacement(placement.change);
       bootstrap.followRunningLayout();
-      storeChunks.onLayoutChange();
-      proposer.onLayoutChange();
-      // Register the stores that are new in the layout, and so have no peer yet, with the replication sender.
-      if (lifecycle.isStarted)
-        sender.onJoined(placement.allStores().flatMap(({ name }) => (peers.bestNodeOfStore(name) ? [] : name)));
-      const nodes = placement.layout.regions.flatMap((region) => region.nodes);
-      const departedPeers = peers.updateNodes(nodes, self.node);
+      const departedPeers = usePlacement(bootstrap.isOutdated);
       connections.follow(running);
-      return departedPeers;
+      collaborators.onSwitch(departedPeers);
     },
     tasks: {
       leftoverBytes: leftoverBytes.job,
-      handover: handover.job,
+      first: first.job,
       oldCopies: oldCopyRemovalJob(context, linkOwner, clean),
       agreement: agreement.job,
       clusterId: clusterIdJob(context, agreement),

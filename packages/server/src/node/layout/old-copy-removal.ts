@@ -4,14 +4,14 @@ import type { NodeContext } from '../store/context.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'bootstrap' | 'catalog' | 'clock' | 'log' | 'losses' | 'oldCopies' | 'placement' | 'self' | 'status'
+  'catalog' | 'clock' | 'log' | 'losses' | 'oldCopies' | 'placement' | 'self' | 'status'
 >;
 
 const TASK = 'old-copies';
 
 /**
- * Runs `clean`, the work of the phase `cleaning`, on a store that has not taken part in that phase: after an offline
- * change, after any other bootstrap, and once on a store of an earlier release.
+ * Runs `clean`, the work of the phase `cleaning`, on a store that has not taken part in that phase: after a
+ * bootstrap, and once on a store of an earlier release.
  */
 export function oldCopyRemovalJob(context: Dependencies, linkOwner: LinkOwner, clean: () => Promise<void>): Job {
   const { catalog, log, oldCopies } = context;
@@ -29,11 +29,11 @@ export function oldCopyRemovalJob(context: Dependencies, linkOwner: LinkOwner, c
 }
 
 /** Whether it is settled which keys this store holds. `deleteMovedRows` then waits for the replicas of each row. */
-function mayErase({ bootstrap, catalog, losses, placement, self, status }: Dependencies): boolean {
+function mayErase({ catalog, losses, placement, self, status }: Dependencies): boolean {
   const { layout } = catalog;
   // A wrong cluster file must erase nothing. Without an agreed layout, nothing tells a wrong file from a right one.
-  const isAgreed = layout.latest !== undefined && !bootstrap.isClusterFileDisputed;
-  // Because of a loss, the operator may yet go back to the previous file, or need a copy from this disk.
+  const isAgreed = layout.latest !== undefined;
+  // Because of a loss, the operator may yet need a copy from this disk.
   const hasOpenLoss = losses.unaccepted.length > 0;
   const isMember = placement.regionOfStore(self.store) !== undefined;
   return isAgreed && !layout.isChanging && !hasOpenLoss && isMember && status.mayVote;

@@ -1,4 +1,4 @@
-import { flag, wholeNumber } from '@meridian/core/base/shape';
+import { flag } from '@meridian/core/base/shape';
 import type { AbsentCall } from '@meridian/core/protocol/calls';
 import { EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
 import { recordKey, storeId } from '@meridian/core/protocol/message-fields';
@@ -25,8 +25,6 @@ export function createAbsentHandler(collaborators: Collaborators): CallHandler<A
     const [, keys] = call;
     const [requestId, timeoutMs] = [request[REQUEST_FIELD.requestId], request[REQUEST_FIELD.timeoutMs]];
     const options = { requestId, timeoutMs, level: 'eventual' } as const;
-    const formerLayout = readExtraField(request, EXTRA.formerLayout, wholeNumber);
-    if (formerLayout !== undefined) return absentRecords.onCallForFormerLayout(call, formerLayout);
     const refill = readExtraField(request, EXTRA.refill, flag);
     if (refill === true) await refills.startHere(options);
     if (refill === false) refills.ensureVoting();

@@ -37,7 +37,12 @@ function started({ store, clock }: StoreAlone) {
   const pending = new PendingComparisons(
     { ...context, store, clock },
     stub<StoreComparison>({ compareWith }),
-    stub<ClaimsOfLostStores>({ storesToCompare: () => [], snapshotPeerClaims: vi.fn(), onCompared }),
+    stub<ClaimsOfLostStores>({
+      storesToCompare: () => [],
+      snapshotPeerClaims: vi.fn(),
+      claimUnclaimedWrites: vi.fn(),
+      onCompared,
+    }),
     stub<RegularComparisons>({ storesToCompare: () => [], onCompared: vi.fn() }),
     stub<RetirementComparisons>({ storesToCompare: () => [], begin: vi.fn(), onCompared: vi.fn() }),
   );

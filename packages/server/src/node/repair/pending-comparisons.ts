@@ -176,6 +176,7 @@ export class PendingComparisons {
     const due = new Set([...urgent, ...this.#regularComparisons.storesToCompare()]);
     const reachable = [...due].filter((name) => peers.isStoreLive(name));
     const problems = await Promise.all(reachable.map((name) => this.#compare(name, !urgent.has(name))));
+    if (!this.job.isStopped) await this.#lostClaims.claimUnclaimedWrites();
     return { problem: problems.find((problem) => problem !== undefined) };
   }
 

@@ -27,7 +27,6 @@ type Dependencies = Pick<
       | 'catchUp'
       | 'localStore'
       | 'losses'
-      | 'oldCopies'
       | 'status'
       | 'store'
       | 'valueCompressor'
@@ -89,8 +88,7 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
     // that is ruled out (`mayReplicate`), because merging their changes advances its sequence, which would hide the
     // loss. An embedded store need not wait, because it remembers the sequence that it had at startup.
     // With a mismatch, it would reject every batch.
-    mayFollow: () =>
-      (!store.shared || (status.mayReplicate && !status.hasMismatch)) && !context.oldCopies.isCheckPending,
+    mayFollow: () => !store.shared || (status.mayReplicate && !status.hasMismatch),
     onProgress: (origin) => onProgress(context, origin),
     onOwnWriteMissing: (sequence) => identity.takeNewIdIfBehind(sequence),
   });

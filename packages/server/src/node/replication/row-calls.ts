@@ -1,7 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { flag } from '@meridian/core/base/shape';
-import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { FETCH, LATEST, MERGE } from '@meridian/core/protocol/calls';
 import { changedKeys, EXTRA, heldRows, readExtraField } from '@meridian/core/protocol/extra-fields';
 import type { WireRows } from '@meridian/core/protocol/message-fields';
@@ -16,16 +15,7 @@ import type { StreamSender } from './sender.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  | 'appliedSequences'
-  | 'calls'
-  | 'catalog'
-  | 'clock'
-  | 'hashes'
-  | 'links'
-  | 'localStore'
-  | 'oldCopies'
-  | 'peers'
-  | 'store'
+  'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'hashes' | 'links' | 'localStore' | 'peers' | 'store'
 >;
 
 /**
@@ -81,8 +71,6 @@ async function read(
   request: Request,
   keys: readonly RecordKey[],
 ): Promise<WireRows> {
-  if (context.oldCopies.isCheckPending && !keys.every(isInCatalog))
-    throw new MeridianError('REPLICA_UNAVAILABLE', 'This store is checking its rows for a layout change. Try again.');
   const localRecords = await context.localStore.readAllBytes(keys);
   const rows = keys.flatMap((key, at) => {
     const bytes = localRecords[at];

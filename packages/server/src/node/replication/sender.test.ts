@@ -68,7 +68,6 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       clock: new ProcessClock(time, 0),
       clusterClock: { wallMs: () => 1 },
       log: silent,
-      oldCopies: {},
       status: statusWith(),
     } as unknown as NodeContext,
     {

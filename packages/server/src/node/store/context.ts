@@ -96,8 +96,10 @@ export interface NodeContext {
   readonly self: Self;
   readonly lifecycle: Lifecycle;
   readonly placement: PlacementTable;
-  /** A 32-bit hash of the layout. Nodes whose cluster files place keys in the same way have the same fingerprint. */
-  readonly layoutFingerprint: number;
+  /** A 32-bit hash of the first layout, which is in force until an online change. Nodes that place keys alike have the same. */
+  readonly layoutFingerprint: () => number;
+  /** Whether the cluster file has other stores than the layout that this node runs. */
+  readonly isFileDifferent: () => boolean;
   readonly store: Store;
   readonly localStore: LocalStore;
   /** The cases in which a majority of some keys' replicas lost their data. */

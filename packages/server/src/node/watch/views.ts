@@ -423,7 +423,7 @@ export class Views {
       definition: namespace,
       namespace: namespace.id,
       isLww: namespace.conflict === 'lww',
-      clusterFileFingerprint: layoutFingerprint,
+      clusterFileFingerprint: layoutFingerprint(),
       epoch: catalog.layout.epoch,
       assignmentHash: Number(BigInt.asUintN(32, hashes.text(assigned.join()))),
       ids,

@@ -76,14 +76,14 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     components.service.drops.job, // Ends the period in which a dropped namespace can be restored.
     components.defaultNamespace, // Delays requests to the namespace `default` until its placement is decided.
     components.defaultNamespace.job, // Defines the namespace `default` of a new cluster.
-    layout.tasks.agreement, // Proposes the layout of the cluster file.
+    layout.tasks.first, // Saves the layout with its nodes.
+    layout.tasks.agreement, // Proposes the first layout of a new cluster.
     layout.tasks.clusterId, // Assigns the cluster id.
     layout.tasks.storeReturn, // Brings this store back after it was retired.
     layout.tasks.news, // Sends the layout to nodes that are behind.
     layout.tasks.connections, // Disconnects from nodes that have left.
     layout.tasks.rebalancing, // Does this store's share of rebalancing in a layout change.
     layout.tasks.phases, // Starts the next phase of a layout change.
-    layout.tasks.handover, // Checks this store's rows before an offline change copies them.
     layout.tasks.oldCopies, // Erases the rows of keys that this store no longer holds.
 
     // Replication.

@@ -27,7 +27,7 @@ it.each([
 ])(
   'in the phase %s of a move from us to eu (going back: %s), the copies of %j have a key',
   (phase, isCancelled, stores) => {
-    const { regions } = buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }), undefined);
+    const { regions } = buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }));
     const placements = { before: { [SHOP]: { us: 1 } }, after: { [SHOP]: { eu: 1 } } };
     const running = { phase, isCancelled, before: regions, after: regions, placements };
     const replicas = mapOf({ regions, running }, 'us-1', 'eu-1').replicasOf(recordKey(SHOP, 'a'));
@@ -36,7 +36,7 @@ it.each([
 );
 
 it('needs the copies of all stores that share the keys of a region', () => {
-  const layout = buildLayoutDefinition(layoutOf({ us: 2 }), undefined);
+  const layout = buildLayoutDefinition(layoutOf({ us: 2 }));
   const maps = [mapOf(layout, 'us-1'), mapOf(layout, 'us-2'), mapOf(layout, 'us-1', 'us-2')] as const;
   expect(maps.map(({ hasEveryKey }) => hasEveryKey)).toEqual([false, false, true]);
   expect(new Set(Array.from('abcdefgh', (key) => maps[0].replicasOf(recordKey(SHOP, key)).size))).toEqual(

@@ -35,7 +35,7 @@ async function search(history: string) {
     } else await target.write(name, stored);
   }
   const rows = stub<MergedRows>({
-    layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }), undefined),
+    layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 })),
     namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
     needsCut: () => true,
     switchNamespaceTo: () => {},
@@ -75,7 +75,7 @@ it.each([
   const [switchNamespaceTo, close] = [vi.fn(), vi.fn()];
   const rowsAt = (atMs: number): MergedRows =>
     stub<MergedRows>({
-      layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 }), undefined),
+      layout: async () => buildLayoutDefinition(layoutOf({ us: 1, eu: 1 })),
       namespaces: async () => [{ id: 'bank.1', name: 'bank', definition: { mode: 'strong', placement: 'all' } }],
       needsCut: () => true,
       hasEveryKey: async () => isWhole,

@@ -39,7 +39,6 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
   const merge = vi.fn();
   const context = stub<NodeContext>({
     self: { store: 'us' },
-    oldCopies: {},
     bootstrap: { isBootstrapped: () => true },
     localStore: {
       merge,

@@ -50,15 +50,7 @@ type Dependencies = ClusterView &
   Clocks &
   Pick<
     NodeContext,
-    | 'calls'
-    | 'bootstrap'
-    | 'hashes'
-    | 'incompleteStores'
-    | 'localStore'
-    | 'losses'
-    | 'lostKeys'
-    | 'oldCopies'
-    | 'storeChunks'
+    'calls' | 'bootstrap' | 'hashes' | 'incompleteStores' | 'localStore' | 'losses' | 'lostKeys' | 'storeChunks'
   >;
 
 const OPTIONS = { requestId: 'layout', level: 'eventual', timeoutMs: 10_000 } as const;
@@ -97,7 +89,7 @@ export class GainedKeys {
     const { catalog, bootstrap } = this.#context;
     const running = catalog.layout.latest?.running;
     // A store that left the cluster, and is added again with its old disk, lacks the keys that it handed off.
-    const isRejoining = running !== undefined && mustRejoin(this.#context, running);
+    const isRejoining = running !== undefined && mustRejoin(this.#context, running, false);
     return !bootstrap.isBootstrapped() || isRejoining || (this.#isCopyPending() && this.#isGained(key));
   }
 

@@ -13,7 +13,7 @@ const SHOP = { id: 'shop.1', name: 'shop', placement: 'all' } as Namespace;
 /** The coordinator at eu-1. Both stores finish each phase at once, unless `us` says otherwise. */
 function coordinator() {
   const layout = new KnownLayout();
-  layout.recordSaved(buildLayoutDefinition(FILE, undefined));
+  layout.recordSaved(buildLayoutDefinition(FILE));
   const us = { isLive: true, isDone: true, phasesBehind: 0 };
   let nowMs = 0;
   const context = {

@@ -1,5 +1,5 @@
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
-import { nodesIn } from '@meridian/core/cluster/placement/file-nodes';
+import { NO_ADDRESS, nodesIn } from '@meridian/core/cluster/placement/file-nodes';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import type { Transport } from '../../../ports/transport.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -31,6 +31,12 @@ export class LayoutConnections {
     this.#fileNodes = nodesIn(context.placement.layout.regions);
   }
 
+  /** Called when the placement has got a first layout with other stores than the cluster file. */
+  followFirstLayout(): void {
+    this.#nodes = nodesIn(this.#context.placement.layout.regions);
+    this.#transport.setNodes(this.#withAllAddresses(this.#nodes, []));
+  }
+
   /** Called for each new phase of a change from the layout `before` to the layout `after`, once the placement has it. */
   follow({ before, after, phase }: RunningLayout): void {
     const nodes = nodesIn(this.#context.placement.layout.regions);
@@ -53,7 +59,9 @@ export class LayoutConnections {
     const isOther = ({ name }: LayoutNode): boolean => name !== this.#context.self.node;
     const known = Map.groupBy([...[...nodes, ...this.#fileNodes].filter(isOther), ...agreed], ({ name }) => name);
     return [...new Map(nodes.map((node) => [node.name, node])).values()].flatMap((node) =>
-      [...new Set((known.get(node.name) ?? [node]).map(({ peer }) => peer))].map((peer) => ({ ...node, peer })),
+      [...new Set((known.get(node.name) ?? [node]).map(({ peer }) => peer))]
+        .filter((peer) => peer !== NO_ADDRESS)
+        .map((peer) => ({ ...node, peer })),
     );
   }
 

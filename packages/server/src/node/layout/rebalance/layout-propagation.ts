@@ -39,6 +39,7 @@ export type PhaseComparison = 'fits' | 'ahead' | 'behind';
 export class LayoutPropagation {
   readonly #context: Dependencies;
   readonly #sentAtMs = new Map<NodeName, number>();
+  readonly #askedAtMs = new Map<NodeName, number>();
   /**
    * The epoch (the number of the layout's phase) at this node's last tick. `#epochSinceMs` is the time at which it first saw that epoch.
    */
@@ -57,11 +58,10 @@ export class LayoutPropagation {
     if (epoch > ownEpoch) return 'ahead';
     if (epoch < ownEpoch - 1) return 'behind';
     if (epoch > 0) return 'fits';
-    // Epoch 0: the other node still places keys by its cluster file, because it has not learned of the first online
-    // layout change. That is safe only if its file has the old layout. A joining node's file has the new
-    // layout, and a restarted node's file may have it too.
+    // Epoch 0: the other node has not learned of the first online layout change. That is safe only if it runs the old
+    // layout. A node with an empty store runs that of its cluster file, which may be the new one.
     const oldRegions = catalog.layout.latest?.running?.before;
-    return oldRegions && peers.get(node)?.layout?.fileFingerprint === fingerprintOfRegions(oldRegions, hashes)
+    return oldRegions && peers.get(node)?.layout?.fingerprint === fingerprintOfRegions(oldRegions, hashes)
       ? 'fits'
       : 'behind';
   }
@@ -72,6 +72,8 @@ export class LayoutPropagation {
     // Notify connected nodes that their store is retired (declared lost), by sending them the layout. They
     // may be unable to read it themselves, because that needs a majority.
     for (const peer of peers.all()) if (peer.isUp && peers.isRetired(peer)) this.sendLayoutTo(peer.node);
+    // Either node may run a cluster file that the cluster has not agreed on. Each asks the other.
+    for (const peer of peers.all()) if (peer.isUp && peer.hasDifferentPlacement) this.#askForLayout(peer.node);
     // A node that has left the cluster does not send the layout to anyone, because the others no longer accept its messages.
     if (catalog.layout.epoch === 0 || !placement.node(self.node)) return;
     const { epoch } = catalog.layout;
@@ -94,6 +96,13 @@ export class LayoutPropagation {
     inBackground(log, 'sending the layout', this.#send(node));
   }
 
+  #askForLayout(node: NodeName): void {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (nowMs - (this.#askedAtMs.get(node) ?? Number.NEGATIVE_INFINITY) < RESEND_MS) return;
+    this.#askedAtMs.set(node, nowMs);
+    inBackground(this.#context.log, 'learning the layout', this.fetchLayoutFrom(node, CALL_TIMEOUT_MS));
+  }
+
   async #send(node: NodeName): Promise<void> {
     const { calls, localStore } = this.#context;
     const bytes = await localStore.readBytes(LAYOUT_KEY);
@@ -103,12 +112,7 @@ export class LayoutPropagation {
     if (row) await sendRows(calls, node, [row], options);
   }
 
-  /** When this resolves, both nodes know the newer of their layouts. @throws CallFailed, MeridianError */
-  async exchangeLayoutWith(node: NodeName): Promise<void> {
-    await Promise.all([this.#send(node), this.fetchLayoutFrom(node, CALL_TIMEOUT_MS)]);
-  }
-
-  /** Fetches the layout from a node that is in a later phase than this one. */
+  /** Fetches the layout from a node that may know a later one than this node. */
   async fetchLayoutFrom(node: NodeName, timeoutMs: number): Promise<void> {
     const { calls, catalog } = this.#context;
     catalog.learnRows(await calls.call(node, 'layout', timeoutMs, [FETCH, [LAYOUT_KEY]], fetchResult));

@@ -9,6 +9,7 @@ import { KIND } from '@meridian/core/protocol/message-fields';
 import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
+import { placeKeysDifferently } from '../other-layout.testing.ts';
 import {
   beginChange,
   changeTo,
@@ -275,7 +276,7 @@ describe('changing the layout of a running cluster', () => {
       expect(await cluster.get('us-1', 'key', { ...strong, level: 'strong' })).toEqual(['kept']);
     }));
 
-  it('does not respond to a node that was restarted with the changed file, before it knows of the change', () =>
+  it('does not respond to a node that places keys by the changed file, before it knows of the change', () =>
     onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
       const strong = { in: 'locks', timeoutMs: 3_000 };
       await cluster.node('us-1').service.namespaces.put('locks', { mode: 'strong' }, optionsOf());
@@ -301,7 +302,8 @@ describe('changing the layout of a running cluster', () => {
       };
       cluster.changeClusterFile((region) => next.find(({ name }) => name === region.name) ?? region);
       await cluster.start('eu-1');
-      expect(await codeOf(cluster.put('eu-1', 'key', 'new', strong))).toBe('REPLICA_UNAVAILABLE');
+      placeKeysDifferently(cluster, 'eu-1');
+      expect(await codeOf(cluster.put('eu-1', 'key', 'new', strong))).toBe('QUORUM_UNAVAILABLE');
       isUninformed = false;
       await untilStable(cluster);
       expect(await cluster.get('eu-1', 'key', { ...strong, level: 'strong' })).toEqual(['old']);

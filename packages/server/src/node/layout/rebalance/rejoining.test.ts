@@ -20,7 +20,7 @@ function joining({ lastEpoch, isNew }: { readonly lastEpoch: number; readonly is
   } as unknown as NodeContext;
   const identity = { takeNewIdAfterRejoin: (note: () => Promise<void>) => void note() };
   return {
-    mustRejoin: () => mustRejoin(context, RUNNING),
+    mustRejoin: (hadRows = false) => mustRejoin(context, RUNNING, hadRows),
     rejoin: () => rejoin(context, identity as unknown as StoreIdentity, RUNNING),
   };
 }
@@ -31,6 +31,11 @@ describe('a store that takes part in a change of the layout', () => {
     expect(store.mustRejoin()).toBe(true);
     store.rejoin();
     expect(store.mustRejoin()).toBe(false);
+  });
+
+  it('is not trusted if it is added with rows, unless it has got them in this change', () => {
+    expect(joining({ lastEpoch: 0, isNew: true }).mustRejoin(true)).toBe(true);
+    expect(joining({ lastEpoch: 9, isNew: true }).mustRejoin(true)).toBe(false);
   });
 
   it('keeps its claims if it was in the layout before, or is new', () => {

@@ -12,16 +12,20 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'self' | 'store'>;
 const METADATA_NAME = 'rejoined-since';
 
 /**
- * Whether this store had left the cluster, is being added again with its old disk, and has not yet taken a new id.
- * Such a store needs a new id, because its claims date from before it left, and still cover the keys that
- * it handed off and deleted. It would drop incoming records of those keys as already seen, including its
- * own old writes. With a new id, it is bootstrapped like a new store.
+ * Whether this store is being added with a disk that was used before, and has not yet taken a new id. Its rows may be
+ * of keys that were deleted since. Its claims may cover keys that it has handed off and erased, so it would drop their
+ * records as already seen. With a new id, it is bootstrapped again, and removes what the other stores have deleted.
  */
-export function mustRejoin({ store, self, catalog }: Dependencies, { since }: RunningLayout): boolean {
+export function mustRejoin(
+  { store, self, catalog }: Dependencies,
+  { since }: RunningLayout,
+  hadRowsAtStart: boolean,
+): boolean {
   // An epoch is the number of a layout phase, and `since` is the one in which this change began. A disk that has
-  // recorded an earlier epoch was in the cluster before. A new disk has recorded none, which reads as 0.
+  // taken part in no online change has recorded none, which reads as 0.
   const epochBefore = readLayoutEpoch(store);
-  const wasAway = catalog.layoutChange?.isAddedStore(self.store) === true && epochBefore > 0 && epochBefore < since;
+  const wasUsed = epochBefore < since && (epochBefore > 0 || hadRowsAtStart);
+  const wasAway = wasUsed && catalog.layoutChange?.isAddedStore(self.store) === true;
   return wasAway && store.metadataEntry(METADATA_NAME) !== String(since);
 }
 

@@ -1,5 +1,5 @@
-// A cluster first takes its layout from the cluster file. From its first online layout change on, it uses the *running
-// layout* instead, which the nodes agree on by consensus. A change takes the running layout through several phases, and
+// From its first online layout change on, a cluster uses the *running layout*, which the nodes agree on by consensus.
+// A change takes the running layout through several phases, and
 // each phase has a number, its *epoch*. The next phase starts only when every store has recorded on its disk that its
 // work for the current phase is done. See docs/internals/placement.md.
 
@@ -45,10 +45,12 @@ export class StorePhaseRunner {
   readonly job: Job;
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
+  readonly #hadRowsAtStart: boolean;
 
   constructor(context: Dependencies, collaborators: Collaborators) {
     this.#context = context;
     this.#collaborators = collaborators;
+    this.#hadRowsAtStart = context.store.sequence > 0;
     this.job = new Job(context, {
       name: 'rebalancing',
       onCheck: () => this.#onCheck(),
@@ -91,14 +93,13 @@ export class StorePhaseRunner {
     // A promise from `waitUntilWritable` means that the store may not write yet. The work waits too, because the disk
     // may still prove to be an old snapshot that lacks writes.
     if (waitUntilWritable()) return;
-    // A store that had left the cluster, and is added again with its old disk, first needs a new id.
-    if (mustRejoin(this.#context, running)) {
+    // A store that is added with a used disk first needs a new id.
+    if (mustRejoin(this.#context, running, this.#hadRowsAtStart)) {
       rejoin(this.#context, this.#collaborators.identity, running);
       return;
     }
     if (epochBefore !== running.epoch) {
-      // A store normally bootstraps again if its node starts with another layout in the cluster file, because the store
-      // may have gained keys. From now on, layout changes copy such keys, so turn that rule off.
+      // A store that has missed a layout bootstraps again. From now on, layout changes copy the keys that it gains.
       await bootstrap.recordRunningLayout();
       await recordEpoch(store, running.epoch);
     }

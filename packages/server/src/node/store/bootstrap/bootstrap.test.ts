@@ -57,81 +57,43 @@ const FOUR_STORES = { us: 2, eu: 1, ap: 1 };
 const NODES = ['us-1', 'us-2', 'eu-1', 'ap-1'];
 const MOVED = keyThatMoves();
 
-/** All nodes stop. What us-1 and eu-1 have acknowledged of the key, ap-1 has not seen. */
+/** All nodes stop. The node `away` has not seen the acknowledged write of the key. */
 async function stopWithWriteUnseenBy(cluster: TestCluster, away: string): Promise<void> {
   for (const node of NODES) if (node !== away) cluster.split(node, away);
-  const { head } = await cluster.put('us-1', MOVED, 'acknowledged', { level: 'quorum' });
-  expect(head.receipt.node).toBe('us-1');
+  await cluster.put('eu-1', MOVED, 'acknowledged', { level: 'quorum' });
   await cluster.time.sleep(500);
   for (const node of NODES) cluster.crash(node);
   cluster.heal();
 }
 
-describe('a store that must hold more keys after a change of the cluster file', () => {
-  it('counts in no quorum until it has them', { tags: 'ci' }, () =>
-    onCluster(FOUR_STORES, async (cluster) => {
-      await stopWithWriteUnseenBy(cluster, 'ap-1');
-      cluster.changeClusterFile(growSecondStore);
-      await cluster.start('us-2');
-      await cluster.start('ap-1');
-      await cluster.settle();
-      expect(isBootstrapped(cluster, 'us-2')).toBe(false);
-      expect((await cluster.node('us-2').service.status.health()).store.isFilled).toBe(false);
-      expect(await codeOf(cluster.get('us-2', MOVED, { level: 'quorum' }))).toBe('REPLICA_UNAVAILABLE');
-      expect(await codeOf(cluster.get('ap-1', MOVED, { level: 'quorum' }))).toBe('REPLICA_UNAVAILABLE');
-      await cluster.start('eu-1');
-      await cluster.settle();
-      // Which keys us-1 holds alone with it is not looked at: no store may be missing where a key has three replicas.
-      expect(isBootstrapped(cluster, 'us-2')).toBe(false);
-      await cluster.start('us-1');
-      await cluster.settle();
-      expect(isBootstrapped(cluster, 'us-2')).toBe(true);
-      expect(await cluster.get('us-2', MOVED, { level: 'quorum' })).toEqual(['acknowledged']);
-      expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
-    }),
-  );
-
-  it('gets them from the only store that has them', { tags: 'ci' }, () =>
-    onCluster(FOUR_STORES, async (cluster) => {
-      for (const node of ['eu-1', 'ap-1']) cluster.split('us-1', node);
-      await cluster.put('us-1', MOVED, 'of one store only');
-      await cluster.time.sleep(500);
-      for (const node of NODES) cluster.crash(node);
-      cluster.heal();
-      cluster.changeClusterFile(growSecondStore);
-      for (const node of NODES) await cluster.start(node);
-      await cluster.settle();
-      expect(NODES.map((node) => isBootstrapped(cluster, node))).toEqual([true, true, true, true]);
-      const { preferenceList } = await cluster.node('us-2').service.status.ring('default', MOVED);
-      expect(preferenceList.map(({ store }) => store)).toEqual(['us-2', 'eu-1', 'ap-1']);
-      for (const node of ['us-2', 'eu-1', 'ap-1'])
-        expect(await cluster.get(node, MOVED)).toEqual(['of one store only']);
-    }),
-  );
-
+describe('an empty store whose cluster file gives it fewer keys than the agreed layout', () => {
   it('never counts as bootstrapped before it has them, wherever it is stopped', { tags: 'ci' }, () =>
-    onCluster(FOUR_STORES, async (cluster) => {
-      await stopWithWriteUnseenBy(cluster, 'us-2');
-      cluster.changeClusterFile(growSecondStore);
-      for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.start(node);
-      await cluster.settle();
-      const { disk } = cluster.member('us-2');
-      const holdsMoved = () => [...disk.durableKeys()].includes(recordKey(namespaceIdFor('default', 2), MOVED));
-      expect(holdsMoved()).toBe(false);
-      let lives = 0;
-      for (let isWhole = false; !isWhole; lives++) {
-        const started = cluster.start('us-2').catch(() => undefined);
-        await cluster.time.sleep(1 + lives * 10);
-        isWhole = cluster.member('us-2').process?.node.metrics().isFilled ?? false;
-        expect(!isWhole || holdsMoved(), `after ${lives} lives`).toBe(true);
-        if (!isWhole) cluster.crash('us-2');
-        else await started;
-      }
-      expect(lives).toBeGreaterThan(5);
-      // The node serves once the cluster has agreed on its file.
-      await cluster.settle();
-      expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
-    }),
+    onCluster(
+      FOUR_STORES,
+      async (cluster) => {
+        await stopWithWriteUnseenBy(cluster, 'us-2');
+        cluster.wipe('us-2');
+        cluster.member('us-2').file = layoutOf(FOUR_STORES);
+        for (const node of ['us-1', 'eu-1', 'ap-1']) await cluster.start(node);
+        await cluster.settle();
+        const { disk } = cluster.member('us-2');
+        const holdsMoved = () => [...disk.durableKeys()].includes(recordKey(namespaceIdFor('default', 2), MOVED));
+        expect(holdsMoved()).toBe(false);
+        let lives = 0;
+        for (let isWhole = false; !isWhole; lives++) {
+          const started = cluster.start('us-2').catch(() => undefined);
+          await cluster.time.sleep(1 + lives * 10);
+          isWhole = cluster.member('us-2').process?.node.metrics().isFilled ?? false;
+          expect(!isWhole || holdsMoved(), `after ${lives} lives`).toBe(true);
+          if (!isWhole) cluster.crash('us-2');
+          else await started;
+        }
+        expect(lives).toBeGreaterThan(5);
+        await cluster.settle();
+        expect(await cluster.get('us-2', MOVED)).toEqual(['acknowledged']);
+      },
+      (cluster) => cluster.changeClusterFile(growSecondStore),
+    ),
   );
 });
 
@@ -572,10 +534,10 @@ describe('a store beside four others', () => {
       stub({
         store: { id: 'us.a', metadataEntry: (name: string) => entries[name], ...store },
         peers: { count: 4, all: () => [], isBackWithNewDisk: (name: string) => name === 'back' },
-        placement: { layout: { regions: [{ stores, formerStores: [] }] } },
+        placement: { layout: { regions: [{ stores, formerStores: [] }] }, regionOfStore: () => 'us' },
         catalog: {
           layoutChange,
-          layout: { epoch, isRetiredAndAway: (name: string) => name === 'ap' },
+          layout: { latest: epoch > 0 ? {} : undefined, isRetiredAndAway: (name: string) => name === 'ap' },
           replicaListsIncluding: () => [[{ store: 'us' }, { store: 'eu' }, { store: 'ap' }]],
           quorumLayouts: () => [{ sources: ['eu', 'ap', 'sa', 'back'], replicaCounts: [3], voters: [] }],
           voters: [],
@@ -588,7 +550,7 @@ describe('a store beside four others', () => {
   it.each<[string, string, Partial<typeof USUAL>, boolean]>([
     ['sa', 'it replaces a lost disk', {}, true],
     ['sa', 'it replaces a lost disk of a store that joined online', { since: 2, epoch: 1 }, true],
-    ['sa', 'a changed cluster file has added it', { since: 2 }, false],
+    ['sa', 'a change may be about to add it', { since: 2 }, false],
     ['sa', 'keys are moving', { change: {} }, false],
     ['sa', 'it had data before', { entries: { [BOOTSTRAPPED_ENTRY]: FILLING_ANEW } }, false],
     ['eu', 'it replaces a lost disk', {}, false],

@@ -36,7 +36,7 @@ import { wasReadWhileBootstrapping } from './sources.ts';
  * The metadata entry with the state of the store's bootstrap:
  * - absent during a disk's first bootstrap;
  * - `RESETTING_POSITIONS` and then `BOOTSTRAPPING_AGAIN` during a repeated bootstrap;
- * - after a bootstrap, the fingerprint of the cluster file's layout, or `BOOTSTRAPPED_RUNNING`.
+ * - after a bootstrap, the fingerprint of the first layout, or `BOOTSTRAPPED_RUNNING`.
  */
 const BOOTSTRAPPED_ENTRY = 'filled-under-layout';
 /** Step 1 is running. A node that restarts in this state resets the positions again. */
@@ -50,8 +50,8 @@ const BOOTSTRAP_ID_LENGTH = 8;
 /** The metadata key that is `yes` if the store's very first bootstrap was restarted before it had finished. */
 const NEVER_BOOTSTRAPPED_ENTRY = 'never-filled';
 /**
- * The store is bootstrapped, and follows the *running layout*: one that the cluster has changed online, and that
- * overrides the cluster file. A changed file then starts no bootstrap, because online changes move the records.
+ * The store is bootstrapped, and follows the *running layout*: one that the cluster has changed online. Online changes
+ * move the records, so they start no bootstrap.
  */
 const BOOTSTRAPPED_RUNNING = 'filled-under-running-layout';
 /**
@@ -103,8 +103,9 @@ export class Bootstrap {
   readonly job: Job;
   readonly skippedStores: SkippedStores;
   readonly #dependencies: BootstrapDependencies;
-  readonly #fingerprint: string;
-  /** Whether the node takes its layout from the cluster instead of its cluster file. */
+  /** Identifies the first layout, which is in force until an online change. */
+  fingerprint: string;
+  /** Whether the layout was changed online. */
   #followsRunningLayout = false;
   /** True during step 3. */
   isEnding = false;
@@ -126,10 +127,9 @@ export class Bootstrap {
   #missingSinceMs: number | undefined;
   #isMissingReported = false;
 
-  /** `fingerprint` identifies the layout in this node's cluster file. */
   constructor(dependencies: BootstrapDependencies, fingerprint: string) {
     this.#dependencies = dependencies;
-    this.#fingerprint = fingerprint;
+    this.fingerprint = fingerprint;
     this.skippedStores = new SkippedStores(dependencies.store, dependencies.catalog);
     this.job = new Job(dependencies, {
       name: 'bootstrap',
@@ -147,13 +147,15 @@ export class Bootstrap {
     const entry = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     return (
       !this.#mustResetPositions &&
-      (entry === this.#fingerprint || (this.#followsRunningLayout && entry === BOOTSTRAPPED_RUNNING))
+      (entry === this.fingerprint || (this.#followsRunningLayout && entry === BOOTSTRAPPED_RUNNING))
     );
   };
 
-  /** Whether the store has completed its latest bootstrap under the cluster file with this layout fingerprint. */
-  isBootstrappedUnder(fingerprint: string): boolean {
-    return !this.#mustResetPositions && this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === fingerprint;
+  /** Whether the store has completed its latest bootstrap under another layout than the one in force. */
+  get isOutdated(): boolean {
+    const hasFinished =
+      this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) !== undefined && !this.#isRepeatedBootstrap;
+    return hasFinished && !this.#mustResetPositions && !this.isBootstrapped();
   }
 
   /** Whether this disk has yet to complete its first bootstrap. If so, it has never been part of a quorum. */
@@ -203,31 +205,27 @@ export class Bootstrap {
     return rollback && [rollback === 'proven', formerIdClaims];
   }
 
-  /**
-   * Call this when the node starts to take its layout from the cluster instead of its cluster file.
-   * After that, a change of the file does not trigger a new bootstrap.
-   */
+  /** Call this when the node learns of an online change. */
   followRunningLayout(): void {
     this.#followsRunningLayout = true;
   }
 
-  /**
-   * Records on disk that this store, if its bootstrap is complete, needs no new bootstrap when the cluster file changes. Call it after
-   * `followRunningLayout`.
-   */
+  /** Records on disk that a bootstrapped store no longer depends on the first layout. Call it after `followRunningLayout`. */
   async recordRunningLayout(): Promise<void> {
-    if (this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === this.#fingerprint)
-      await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, this.#fingerprint, BOOTSTRAPPED_RUNNING);
+    if (this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY) === this.fingerprint)
+      await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, this.fingerprint, BOOTSTRAPPED_RUNNING);
   }
 
   /**
-   * At startup, starts a new bootstrap if the layout has changed, because the store may now be a replica of keys that it
+   * At startup, starts a new bootstrap if the store has missed a layout, because it may now be a replica of keys that it
    * never received. Its replication positions still indicate that it has all writes, so they are reset.
    * If the reset cannot be written, this rejects and the node must not start. With the old positions,
    * sessions would miss writes, and merges would drop incoming records as already seen.
    */
   async start(): Promise<void> {
-    if (this.isBootstrapped()) return;
+    const { placement, store } = this.#dependencies;
+    // A store outside the layout stays as it is until a change adds it.
+    if (this.isBootstrapped() || placement.regionOfStore(storeNameOf(store.id)) === undefined) return;
     const storedState = this.#dependencies.store.metadataEntry(BOOTSTRAPPED_ENTRY);
     const { isNew, sequence, shared } = this.#dependencies.store;
     // A database with records but no metadata looks new. Treat its bootstrap as a repeated one, because only that kind
@@ -333,13 +331,11 @@ export class Bootstrap {
   }
 
   /**
-   * Whether this node's cluster file places keys in a way that the cluster has not agreed on. A node that knows no
-   * agreed layout yet compares with the files of its peers. Always false in a single-node cluster.
+   * Whether a peer places keys differently, and this node knows no agreed layout that would settle which is right.
    */
   get isClusterFileDisputed(): boolean {
     const { catalog, peers } = this.#dependencies;
-    if (peers.count === 0) return false;
-    if (catalog.layout.latest) return catalog.layout.differsFromClusterFile(this.#fingerprint);
+    if (catalog.layout.latest) return false;
     return [...peers.all()].some(({ isUp, hasDifferentPlacement }) => isUp && hasDifferentPlacement);
   }
 
@@ -436,13 +432,14 @@ export class Bootstrap {
 
   /**
    * Whether this is a new disk that takes over no keys from other stores: it gets only the keys of its store's previous
-   * disk, if there was one. That is ruled out while an online `layoutChange` is running. If the layout has never been
-   * changed online (`epoch` 0), it is also ruled out for a store that joined later than others, because an edit of the
-   * cluster file may just have added it.
+   * disk, if there was one. That is ruled out while an online `layoutChange` is running. While no agreed layout is known,
+   * it is also ruled out for a store that joined later than others, because a change may be about to add it.
    */
   get #replacesLostDisk(): boolean {
     const { layoutChange, layout } = this.#dependencies.catalog;
-    return this.isNeverBootstrapped && !layoutChange && (layout.epoch > 0 || this.#olderStores().length === 0);
+    return (
+      this.isNeverBootstrapped && !layoutChange && (layout.latest !== undefined || this.#olderStores().length === 0)
+    );
   }
 
   /** Logs one warning about the stores that block the bootstrap, once it has been blocked for `MISSING_UNREPORTED_MS`. */
@@ -472,7 +469,7 @@ export class Bootstrap {
     await this.#inheritClaims(bootstrapNumber, hasReadAll);
     await this.#dependencies.removeAbsent(entry !== undefined, (stores) => this.mayFinishWithout(stores));
     if (bootstrapNumber !== this.startedCount) return;
-    const layout = this.#followsRunningLayout ? BOOTSTRAPPED_RUNNING : this.#fingerprint;
+    const layout = this.#followsRunningLayout ? BOOTSTRAPPED_RUNNING : this.fingerprint;
     if (!(await this.#dependencies.store.replaceMetadataEntry(BOOTSTRAPPED_ENTRY, entry, layout))) return;
     this.#dependencies.log.info(
       { event: 'bootstrap.completed', origins: sourceCount, sequence: this.#dependencies.store.sequence },
@@ -488,7 +485,7 @@ export class Bootstrap {
    *
    * How the limit applies:
    * - For a new disk that only replaces a lost one: to the replicas of each partition separately.
-   * - After a change of the cluster file: to all peers together, because any of them may have held this store's keys.
+   * - In any other bootstrap: to all peers together, because any of them may have held this store's keys.
    * - During a layout change that needs quorums in both layouts: to each layout.
    * - To the voters for the metadata, separately.
    * - In a new cluster too, because it looks like an old cluster of which only some stores have started.
@@ -505,7 +502,7 @@ export class Bootstrap {
     const unread = stores.filter(
       (name) => !peers.isBackWithNewDisk(name) && !(isRefill && catalog.layout.isRetiredAndAway(name)),
     );
-    // While the cluster has not agreed on this node's cluster file, an unread store may still serve under the old file,
+    // While the cluster has not agreed on this node's cluster file, an unread store may serve under another layout,
     // and may have the only replica of some keys.
     if (unread.some((name) => this.isClusterFileDisputed && !catalog.layout.isRetiredAndAway(name))) return false;
     const ownName = storeNameOf(store.id);

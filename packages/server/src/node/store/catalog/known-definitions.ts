@@ -67,6 +67,8 @@ export interface CatalogListener {
    * any other component sees the new layout.
    */
   onLayoutChange(layout: RunningLayout): void;
+  /** There is a new version of a layout that was never changed online. */
+  onFirstLayout(layout: LayoutDefinition): void;
   onPlacementChange(namespace: Namespace): void;
   /** The data of the namespace is to be deleted. */
   onDrop(id: NamespaceId): void;
@@ -183,10 +185,11 @@ export class KnownDefinitions {
       return;
     }
     if (name === LAYOUT_DEFINITION_NAME) {
-      const { epoch } = this.layout;
+      const { epoch, latest: previous } = this.layout;
       this.layout.learn(parseDefinition<LayoutDefinition>(record));
-      const running = this.layout.latest?.running;
-      if (running && running.epoch > epoch) this.#listener.onLayoutChange?.(running);
+      const { latest } = this.layout;
+      if (latest?.running && latest.running.epoch > epoch) this.#listener.onLayoutChange?.(latest.running);
+      else if (latest && !latest.running && latest !== previous) this.#listener.onFirstLayout?.(latest);
       return;
     }
     const definition = parseDefinition(record);

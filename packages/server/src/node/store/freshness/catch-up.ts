@@ -13,7 +13,7 @@ interface Dependencies {
   readonly deferredClaims: Pick<DeferredClaims, 'positionOf'>;
   readonly isRetired: (name: StoreName) => boolean;
   readonly peers: Peers;
-  readonly region: RegionName;
+  readonly self: { readonly region: RegionName };
 }
 
 /** The time allowed for a replication stream to start. It covers the loss of the first request. */
@@ -88,9 +88,9 @@ export class CatchUp {
    * peer: it has never bootstrapped, and has received no *hello* (the first message on a connection).
    */
   get isCutOff(): boolean {
-    const { bootstrap, peers, region } = this.#context;
+    const { bootstrap, peers, self } = this.#context;
     const isNew = !peers.hasAnyHello && !bootstrap.isBootstrapped() && bootstrap.isNeverBootstrapped;
-    return !isNew && isCutOff(peers, region);
+    return !isNew && isCutOff(peers, self.region);
   }
 
   /** Whether this store may lack writes from its absence that it could fetch. The value is up to one tick old. */
@@ -168,8 +168,8 @@ export class CatchUp {
 
   /** Whether `name` is another store in this node's region. */
   #isInRegion(name: StoreName): boolean {
-    const { peers, region } = this.#context;
-    return peers.nodesOf(name).some((peer) => peer.region === region && !peers.sharesStore(peer));
+    const { peers, self } = this.#context;
+    return peers.nodesOf(name).some((peer) => peer.region === self.region && !peers.sharesStore(peer));
   }
 
   /** This store's progress with the stream of `id`: `cursor` is how far it has read, and `applied` is its claim. */

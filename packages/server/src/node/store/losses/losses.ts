@@ -16,7 +16,7 @@ interface Dependencies {
   readonly store: Store;
   readonly catalog: Catalog;
   readonly clusterClock: WallClock;
-  readonly layoutFingerprint: number;
+  readonly layoutFingerprint: () => number;
   readonly log: Log;
 }
 
@@ -91,12 +91,12 @@ export class Losses {
   }
 
   /**
-   * Identifies the current placement of keys: by the layout's epoch, or by a hash of the cluster file's layout if the
-   * layout was never changed online. A loss stores this id as `placedBy`. Under any other placement, it is unknown
+   * Identifies the current placement of keys: by the layout's epoch, or by a hash of the first layout if that
+   * was never changed online. A loss stores this id as `placedBy`. Under any other placement, it is unknown
    * which keys the loss affected.
    */
   get #placementId(): number {
-    return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint;
+    return this.#dependencies.catalog.layout.epoch || this.#dependencies.layoutFingerprint();
   }
 
   /** Whether this id is fenced. A loss that has been accepted lists the ids of its lost disks in `shutOut`. */

@@ -18,7 +18,7 @@ async function salvaged(store: Store, stage: string, placement: Record<string, n
   return new LostKeys(
     stub({
       store,
-      region: 'us',
+      self: { region: 'us' },
       isBootstrapped: () => true,
       placement: { layout: layoutOf({ us: 2, eu: 1 }) },
       catalog: { all: () => [{ id: 'default.1', placement }] },

@@ -9,7 +9,7 @@ interface Dependencies {
   readonly store: Store;
   readonly catalog: Catalog;
   readonly placement: PlacementTable;
-  readonly region: RegionName;
+  readonly self: { readonly region: RegionName };
   readonly isBootstrapped: () => boolean;
 }
 
@@ -42,11 +42,13 @@ export class LostKeys {
 
   /** The lost key ranges that no other replica can restore, in the given namespaces. The default is all live namespaces. */
   unrecoverableRanges(namespaces?: readonly Namespace[]): readonly KeySpan[] {
-    const { catalog, placement, region } = this.#dependencies;
+    const { catalog, placement, self } = this.#dependencies;
     const { lost = [], stage } = this.salvage ?? {};
     if (lost.length === 0) return [];
     const isOnlyHere = (namespace: Namespace): boolean =>
-      placement.layout.regions.every(({ name }) => replicasPerRegion(namespace, name) === (name === region ? 1 : 0));
+      placement.layout.regions.every(
+        ({ name }) => replicasPerRegion(namespace, name) === (name === self.region ? 1 : 0),
+      );
     // At stage `filled`, `lost` has only the keys that the bootstrap could not recover. They stay lost even if their
     // namespace has gained replicas since.
     return (namespaces ?? catalog.all())
