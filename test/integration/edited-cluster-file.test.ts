@@ -18,7 +18,7 @@ it('a file of one node changes no layout, unless the node adopts the store as a 
   await Promise.all(KEYS.map((key) => client.put(key, key)));
 
   const file = JSON.parse(await readFile(cluster.file, 'utf8')) as { cluster: string; regions: object[] };
-  const alone = { ...file, regions: file.regions.slice(0, 1) };
+  const alone = { ...file, wan: undefined, regions: file.regions.slice(0, 1) };
   await cluster.process('eu-1').stop();
   await writeFile(cluster.file, JSON.stringify(alone));
   await cluster.start('eu-1');
