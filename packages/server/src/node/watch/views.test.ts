@@ -31,6 +31,7 @@ function inThreeRegions() {
       self: { store: 'us', region: 'us' },
       store: { id: 'us.a' },
       hashes: { text: (text) => BigInt(text.charCodeAt(0)) },
+      layoutFingerprint: () => 1,
       catalog: {
         get: (name) => (name === 'shop' ? { name, placement: 'all' } : undefined),
         restorable: () => [],
