@@ -36,6 +36,8 @@ try {
 
   await start('y-1');
   await start('z-1');
+  // Two of six empty stores are no majority.
+  for (const node of ['y-1', 'z-1']) await cluster.client(node).startAlone();
   await replicate('first');
 
   // Only y-1 can now know an address of the other.

@@ -5,7 +5,7 @@ import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
 import type { Voting } from '@meridian/core/cluster/placement/voters';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
-import { layoutOf, optionsOf, type Regions, TestCluster } from '@meridian/server/node/cluster.testing';
+import { codeOf, layoutOf, optionsOf, type Regions, TestCluster } from '@meridian/server/node/cluster.testing';
 import type { LayoutAgreement } from '@meridian/server/node/layout/layout-agreement';
 import type { MeridianNode } from '@meridian/server/node/node';
 import type { LayoutAction } from '@meridian/server/node/service/layout';
@@ -42,6 +42,13 @@ export interface Edit {
   /** The disk of the added store. By default an empty one. */
   readonly disk?: SimulatedDisk | undefined;
   readonly voting?: Voting | undefined;
+}
+
+/** A machine that knows nothing of the layout change that has removed it. */
+export interface OldMachine {
+  readonly store: string;
+  readonly disk: SimulatedDisk;
+  readonly file: Layout;
 }
 
 /** Follows the procedures of the manual on a cluster, while an application uses it. */
@@ -155,6 +162,22 @@ export class Operator {
     await this.cluster.start(store);
     await this.disturb();
     await this.welcomeBack(store);
+  }
+
+  /** A removed machine boots again. It must have learned that it has left by the time it opens its ports. */
+  async startRemoved({ store, disk, file }: OldMachine): Promise<void> {
+    const { simulated } = this.cluster;
+    this.tell(`the removed ${store} starts again`);
+    const member = simulated.addMember(nodeOf(store), file, disk.copy());
+    await simulated.start(member);
+    await this.cluster.node(store).untilFirstContact();
+    const codes = await Promise.all(
+      [this.cluster.get(store, 'key'), this.cluster.put(store, 'key', 'lost')].map(codeOf),
+    );
+    if (codes.some((code) => code !== 'REPLICA_UNAVAILABLE'))
+      throw new InvariantBroken(1, `the removed ${store} serves a read and a write with: ${codes.join(', ')}`);
+    await this.wait(this.random.between(0, 5_000));
+    simulated.remove(member);
   }
 
   async welcomeBack(store: string): Promise<void> {

@@ -6,7 +6,7 @@ import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { optionsOf } from '@meridian/server/node/cluster.testing';
 import { ownDisk } from '../cluster/member.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
-import type { Edit, Operator } from './operator.ts';
+import type { Edit, OldMachine, Operator } from './operator.ts';
 
 const STORES_MAX = 6;
 const KEYS = Array.from({ length: 40 }, (_none, at) => `key-${at}`);
@@ -32,6 +32,8 @@ export class Steps {
   readonly #placements: readonly Placement[];
   #retired: string | undefined;
   #removed: Removed | undefined;
+  /** The store that the last change was to remove, as it was before that change. */
+  #gone: OldMachine | undefined;
   /** A store that has returned during a layout change, and has no clients yet. */
   #returning: string | undefined;
   #storesNamed = STORES_MAX;
@@ -51,6 +53,12 @@ export class Steps {
       step('new address', 3, maySpareOne, () => this.#operator.replaceMachine(this.#anyStore())),
       step('online change', isWhole() ? 4 : 10, () => true, this.#online),
       step('second attempt', 2, () => isWhole() && this.#stores.length < STORES_MAX, this.#cancelAndTryAgain),
+      step(
+        'removed node',
+        6,
+        () => this.#gone !== undefined && !this.#stores.includes(this.#gone.store),
+        () => this.#operator.startRemoved(this.#gone!),
+      ),
       step('move', 2, () => true, this.#move),
       step('retirement', 6, maySpareOne, this.#retire),
       step('return', 2, () => !isWhole(), this.bringBack),
@@ -121,6 +129,9 @@ export class Steps {
   readonly #online = async (): Promise<void> => {
     const isRetiredRemoved = this.#isSpare(this.#retired) && this.#operator.random.chance(0.6);
     const edit = isRetiredRemoved ? { remove: this.#retired } : this.#drawEdit(true);
+    const { cluster } = this.#operator;
+    if (edit.remove)
+      this.#gone = { store: edit.remove, disk: cluster.disk(edit.remove).copy(), file: cluster.simulated.layout };
     const store = isRetiredRemoved ? undefined : edit.remove;
     const removed = store && { store, disk: this.#operator.cluster.disk(store) };
     await this.#operator.changeOnline(edit, () => this.#interrupt(edit.remove));

@@ -42,6 +42,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   Heartbeat: '#shutdownPings',
   HeldLeases: '#readAtMs',
   KnownStores: '#learned',
+  DepartedNodes: '#nodes',
   LayoutPropagation: '#askedAtMs #sentAtMs',
   LeaseLists: '#kept',
   LeaseRequests: '#sent',

@@ -19,6 +19,22 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: 'packages/core/src/cluster/node-status.ts', find: ' && !facts.isAwaitingPeers', replacement: '' }],
     foundBy: scenario('stale-addresses', 'rolloutKeepsStrongWrites'),
   },
+  'removed-node-not-told': {
+    rule: 'a node that was removed while it was down learns that from its peers',
+    edits: [
+      {
+        file: `${NODE}/dispatch/peer-messages.ts`,
+        find: 'message[wire.PING_FIELD.isBootstrapped]',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('restarted-nodes', 'removedNodesServeNothing'),
+  },
+  'old-tokens-accepted': {
+    rule: 'a started node reads the tokens before it accepts one',
+    edits: [{ file: `${NODE}/access/first-contact.ts`, find: 'while (peers.hasAnyHello', replacement: 'while (false' }],
+    foundBy: scenario('restarted-nodes', 'tokenWasRevokedMeanwhile'),
+  },
   'awaits-peers-forever': {
     rule: 'a peer that never connects holds up a rollout for a minute at most',
     edits: [{ file: `${NODE}/store/health/live-facts.ts`, find: '< PEER_WAIT_MS_MAX', replacement: '< Infinity' }],

@@ -23,7 +23,7 @@ const isInside = (is: NodeFacts): boolean =>
     is.isClusterFileDisputed ||
     is.isRejectedWhileEmpty ||
     is.isEmptyAndAlone ||
-    (is.isUnknownToCluster && !is.isBootstrapped)
+    is.isUnknownToCluster
   );
 const isUsable = ({ store }: NodeFacts): boolean => store === 'answering' || store === 'stalled';
 const isInTransit = (is: NodeFacts): boolean =>

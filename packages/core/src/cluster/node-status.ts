@@ -32,7 +32,7 @@ export interface NodeFacts {
   readonly isFenced: boolean;
   /** The node knows no agreed layout, and a peer places keys differently. */
   readonly isClusterFileDisputed: boolean;
-  /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
+  /** The node's peers do not have it in their layout, or it is new and reaches none of the older stores. */
   readonly isUnknownToCluster: boolean;
   /**
    * The node has an empty store and cannot fill it, for one of two reasons:
@@ -142,11 +142,11 @@ const RULES = {
       'the cluster has not agreed on a layout yet, and another node has other stores, capacities, zones or region order; give all nodes the same cluster file',
   },
   joining: {
-    when: (facts) => !facts.isBootstrapped && facts.isUnknownToCluster,
+    when: (facts) => facts.isUnknownToCluster,
     forbids: ['read', 'write'],
     isReady: false,
     subject: 'node',
-    reason: 'it is not in the layout of the cluster yet',
+    reason: 'it is not in the layout of the cluster',
   },
   'refused-empty': {
     when: (facts) => facts.isRejectedWhileEmpty,

@@ -4,6 +4,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { CancelTimer, WallClock } from '../ports/clock.ts';
 import type { TokenExpiry } from '../ports/machine.ts';
 import type { StoreCommit } from '../ports/store.ts';
+import { untilFirstContact } from './access/first-contact.ts';
 import { ClusterGate } from './cluster/cluster-gate.ts';
 import { VersionGate } from './cluster/version-gate.ts';
 import type { Demand } from './kv/demand.ts';
@@ -112,6 +113,11 @@ export class MeridianNode {
     await context.links.open(peerMessages, (node) => sender.onLinkHasRoom(node));
     lifecycle.isStarted = true;
     for (const task of this.#tasks) task.start?.();
+  }
+
+  /** Await this after `start`, before clients are let in. It takes a few seconds at most. */
+  untilFirstContact(): Promise<void> {
+    return untilFirstContact(this.#components.context, (timeoutMs) => this.service.access.refresh(timeoutMs));
   }
 
   /** When the access tokens expire. Empty if access control is off. */

@@ -104,6 +104,8 @@ export interface Transport {
    * whatever its address.
    */
   setNodes(nodes: readonly TransportNode[]): void;
+  /** The nodes that have proved the cluster's secret since the last call, but were rejected because they are not listed. */
+  takeUnknownCallers?(): readonly NodeName[];
   /** Disconnects and rejects peers that speak only earlier versions of the protocol. */
   requireVersion(version: number): void;
   /** The oldest version that a peer accepted when it connected. `undefined` if it is not connected. */

@@ -143,6 +143,7 @@ async function startOnce(options: NodeStart): Promise<StartedNode> {
     tuneHeap();
     await meridian.start();
     await shrinkHeap();
+    await meridian.untilFirstContact();
     const { host, port } = splitAddress(address);
     // The Redis port opens first, so that a client that finds the node ready over HTTP can use both ports.
     await redis?.listen();

@@ -593,6 +593,13 @@ describe('the tcp transport', () => {
       expect([b.rejections, a.log.warnings(), b.log.warnings()]).toEqual([[], [], []]);
     });
 
+    it('reports an unlisted node that has proved the secret', async () => {
+      const { transport } = await start(A, { peers: [] });
+      const b = await startRejected(B);
+      await until(() => b.rejections.length > 0);
+      expect([transport.takeUnknownCallers?.(), transport.takeUnknownCallers?.()]).toEqual([[B], []]);
+    });
+
     describe('awaits a peer after its start', () => {
       it('while that peer accepts it but dials an old address, and not again once it has connected', async () => {
         const a = await start(A, { peers: [{ node: B, host: '127.0.0.1', port: await freeBasePort(1) }] });

@@ -89,6 +89,7 @@ class TcpNode implements TcpTransport {
   readonly #outbound: Outbound;
   /** The connections that this node relays for other nodes. */
   readonly #relays: Relays;
+  readonly #unknownCallers = new Set<NodeName>();
   readonly #peersEverUp = new Set<NodeName>();
   readonly #openConnections = new Set<PeerConnection>();
   #handler: TransportHandler | undefined;
@@ -217,6 +218,12 @@ class TcpNode implements TcpTransport {
     return this.#outbound.isRouteFailing(node);
   }
 
+  takeUnknownCallers(): readonly NodeName[] {
+    const callers = [...this.#unknownCallers];
+    this.#unknownCallers.clear();
+    return callers;
+  }
+
   isAwaitingPeers(): boolean {
     return [...this.#outbound.dialers.values()].some(({ isAwaited }) => isAwaited);
   }
@@ -276,6 +283,7 @@ class TcpNode implements TcpTransport {
       otherKeys: this.#otherKeys,
       nonce: this.#options.random.id(NONCE_CHARS),
       isKnownPeer: (node) => this.#outbound.dialers.has(node as NodeName),
+      onUnknownCaller: (node) => this.#unknownCallers.add(node as NodeName),
       establishedPeerAddress: (node) => this.#establishedPeerAddress(node as NodeName),
     };
   }

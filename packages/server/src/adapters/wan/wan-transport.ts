@@ -114,6 +114,10 @@ export class WanTransport implements Transport {
     return delayMs === 0 && link.bytes === 0 ? this.#inner.send(to, message, lane) : link.send(message, delayMs);
   }
 
+  takeUnknownCallers(): readonly NodeName[] {
+    return this.#inner.takeUnknownCallers?.() ?? [];
+  }
+
   isAwaitingPeers(): boolean {
     return this.#inner.isAwaitingPeers?.() ?? false;
   }

@@ -2,7 +2,7 @@ import type { NodeName } from '@meridian/core/base/ids';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
-const OUTSIDE = 'This node is not in the layout of the cluster yet.';
+const OUTSIDE = 'This node is not in the layout of the cluster.';
 
 /** Starts eu-1 alone on an empty disk. The result tells it that the cluster does not know it. */
 async function startEmpty(cluster: TestCluster): Promise<() => void> {

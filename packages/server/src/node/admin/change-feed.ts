@@ -8,11 +8,12 @@ import type { Gc } from '../gc/gc.ts';
 import { defaultNotYetKnownError, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { ChangeService, ChangesResult } from '../service/replication.ts';
 import type { NodeContext } from '../store/context.ts';
+import { ensureMayRead } from '../store/health/readiness.ts';
 import { type LackingStoresContext, refillAdvice, storesLackingRows } from '../store/losses/lacking-stores.ts';
 import { corruptRecordError, rethrowAsMeridianError } from '../store/store-errors.ts';
 import { toPortableRecord } from './portable-record.ts';
 
-type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'localStore' | 'valueCompressor'>;
+type Dependencies = LackingStoresContext & Pick<NodeContext, 'catalog' | 'localStore' | 'status' | 'valueCompressor'>;
 
 const CHANGES_BYTES_MAX = 8 * 1024 * 1024;
 /**
@@ -54,6 +55,7 @@ export class ChangeFeed implements ChangeService {
    * @throws NAMESPACE_NOT_FOUND, STORE_UNAVAILABLE, REPLICA_UNAVAILABLE; CHANGES_FORGOTTEN if keys were removed that have dropped out of the feed
    */
   async after(since: number, limit: number, namespaceName: string | undefined): Promise<ChangesResult> {
+    ensureMayRead(this.#context);
     const { store, catalog } = this.#context;
     // The catalog is the store's list of namespaces. It withholds the namespace `default` until it knows whether the
     // cluster has changed that namespace, for example by a restore.

@@ -86,10 +86,25 @@ describe('a node with data', () => {
       expect([await isReady(cluster, 'us-1'), await isReady(cluster, 'eu-1')]).toEqual([true, false]);
     }));
 
-  it('is not ready if it was removed together with another node, which it still meets', () =>
+  it('serves nothing if it was removed together with another node, which it still meets', () =>
     onCluster({ us: 2, eu: 2 }, async (cluster) => {
       reject(cluster, 'eu-1', ['us-1', 'us-2'], UNKNOWN);
-      expect(await isReady(cluster, 'eu-1')).toBe(false);
+      expect([await isReady(cluster, 'eu-1'), await codeOf(cluster.get('eu-1', 'k'))]).toEqual([
+        false,
+        'REPLICA_UNAVAILABLE',
+      ]);
+      // The peers have added it again, or had an old layout.
+      cluster.heal();
+      expect([await isReady(cluster, 'eu-1'), await cluster.get('eu-1', 'k')]).toEqual([true, []]);
+    }));
+
+  it('keeps serving in a later partition if only one peer did not know it', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      reject(cluster, 'eu-1', ['us-1'], UNKNOWN);
+      await cluster.settle();
+      cluster.split('eu-1', 'ap-1');
+      await cluster.settle();
+      expect(await cluster.get('eu-1', 'k')).toEqual([]);
     }));
 
   it('stays ready while it is cut off, also after a restart', () =>

@@ -18,6 +18,10 @@ export abstract class WrappedTransport implements Transport {
     return this.inner.isAwaitingPeers?.() ?? false;
   }
 
+  takeUnknownCallers(): readonly NodeName[] {
+    return this.inner.takeUnknownCallers?.() ?? [];
+  }
+
   isFailing(node: NodeName): boolean {
     return this.inner.isFailing?.(node) ?? false;
   }

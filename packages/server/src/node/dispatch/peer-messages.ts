@@ -130,6 +130,9 @@ export class PeerMessages implements TransportHandler {
       // From a node outside the layout, accept only responses to calls. A node that was removed from the
       // layout sends such a response to confirm that it knows of its removal.
       if (message[KIND] === wire.RESPONSE) calls.onResponse(from, message);
+      // A node that waits to be added has no data yet. One with data was removed, and may have been down at that time.
+      if (message[KIND] === wire.PING && message[wire.PING_FIELD.isBootstrapped])
+        this.#collaborators.layoutNews.sendLayoutTo(from);
       return;
     }
     if (peer.isFenced && !isHeartbeat(message[KIND])) return;
@@ -143,6 +146,7 @@ export class PeerMessages implements TransportHandler {
     // Drop the changes of a peer that places keys differently. It may not know yet that the cluster files differ.
     if (message[KIND] === wire.REPLICATION_BATCH && peer.hasDifferentPlacement) return;
     this.#handlers[message[KIND]]?.(message, peer);
+    if (message[KIND] === wire.HELLO || message[KIND] === wire.PING) this.#context.rejections.onGreeted(peer);
   }
 }
 

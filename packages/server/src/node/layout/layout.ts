@@ -29,6 +29,7 @@ import { oldCopyRemovalJob } from './old-copy-removal.ts';
 import { CatchUpBarrier } from './rebalance/catch-up-barrier.ts';
 import { deleteMovedRows } from './rebalance/cleaning.ts';
 import { copiedHere } from './rebalance/copied-data.ts';
+import { DepartedNodes } from './rebalance/departed-nodes.ts';
 import { GainedKeys } from './rebalance/gained-keys.ts';
 import { LayoutChanges } from './rebalance/layout-changes.ts';
 import { LayoutConnections } from './rebalance/layout-connections.ts';
@@ -122,6 +123,7 @@ export interface LayoutManager {
       | 'storeReturn'
       | 'news'
       | 'connections'
+      | 'departedNodes'
       | 'rebalancing'
       | 'phases',
       BackgroundTask
@@ -147,7 +149,8 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
   const leftoverBytes = new LeftoverBytes(context);
   const changes = new LayoutChanges(context, agreement);
   const propagation = new LayoutPropagation(context);
-  const connections = new LayoutConnections(context, collaborators.transport, propagation);
+  const departedNodes = new DepartedNodes(context, collaborators.transport);
+  const connections = new LayoutConnections(context, departedNodes, propagation);
   /** `mustBootstrap`: what the store has copied so far was chosen by another layout. */
   const usePlacement = (mustBootstrap: boolean): readonly Peer[] => {
     catalog.switchPlacement(placement.change);
@@ -236,6 +239,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       storeReturn: returnedStore.job,
       news: propagation,
       connections,
+      departedNodes,
       rebalancing: storeSteps.job,
       phases: changes.job,
     },

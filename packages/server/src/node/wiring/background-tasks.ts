@@ -82,6 +82,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     layout.tasks.storeReturn, // Brings this store back after it was retired.
     layout.tasks.news, // Sends the layout to nodes that are behind.
     layout.tasks.connections, // Disconnects from nodes that have left.
+    layout.tasks.departedNodes, // Connects to a node that has left and starts again, to tell it so.
     layout.tasks.rebalancing, // Does this store's share of rebalancing in a layout change.
     layout.tasks.phases, // Starts the next phase of a layout change.
     layout.tasks.oldCopies, // Erases the rows of keys that this store no longer holds.

@@ -39,6 +39,8 @@ export interface LocalHandshakeInfo {
   /** What this connection uses. */
   readonly encryption: Encryption;
   isKnownPeer(node: string): boolean;
+  /** Called for a dialer that has proved the secret, but is not a known peer. */
+  onUnknownCaller?(node: string): void;
   /**
    * The remote address of this node's connection to `node`, used to detect two nodes with one name. `undefined` if
    * there is no connection, or if it is younger than the handshake timeout.
@@ -211,12 +213,14 @@ function admit(
       'wrong-node',
       `${quoted(hello.from)} wants to connect to ${quoted(hello.to)}, but this is ${quoted(self.node)}; check the peer addresses in its cluster file`,
     );
-  if (!self.isKnownPeer(hello.from))
+  if (!self.isKnownPeer(hello.from)) {
+    self.onUnknownCaller?.(hello.from);
     return rejectionWithReply(
       self,
       'unknown-node',
       `this cluster has no node ${quoted(hello.from)}; add it or stop it`,
     );
+  }
   const peer = hello.from as NodeName;
   if (isDialer(peer, self.node) || purpose.kind === 'relay')
     return {

@@ -13,7 +13,7 @@ const LEAVING_MS = 10_000;
 /** Keeps the transport's connections in line with the layout: connects to nodes that join, and disconnects from nodes that have left. */
 export class LayoutConnections {
   readonly #context: Dependencies;
-  readonly #transport: Transport;
+  readonly #transport: Pick<Transport, 'setNodes'>;
   readonly #propagation: LayoutPropagation;
   readonly #fileNodes: readonly LayoutNode[];
   /** The nodes of the previous phase. */
@@ -23,7 +23,7 @@ export class LayoutConnections {
   #remainingNodes: readonly LayoutNode[] | undefined;
   #changedAtMs = 0;
 
-  constructor(context: Dependencies, transport: Transport, propagation: LayoutPropagation) {
+  constructor(context: Dependencies, transport: Pick<Transport, 'setNodes'>, propagation: LayoutPropagation) {
     this.#context = context;
     this.#transport = transport;
     this.#propagation = propagation;

@@ -97,7 +97,9 @@ export class LiveFacts implements NodeFacts {
   /** The node is unknown to its peers, or it is new and reaches none of the older stores. */
   get isUnknownToCluster(): boolean {
     const { bootstrap, peers, rejections } = this.#from;
+    if (bootstrap.isBootstrapped()) return rejections.isStranger;
     return (
+      rejections.isStranger ||
       bootstrap.reachesNoOlderStore ||
       peers.isUnknownToCluster ||
       (bootstrap.isNeverBootstrapped && rejections.rejectionOfEmptyStore?.isNotInPeerLayout === true)
