@@ -113,7 +113,7 @@ export class Cluster {
   async waitUntilConnected(nodes = this.nodes): Promise<void> {
     const areConnected = async () => {
       const healths = await Promise.all(nodes.map((node) => this.client(node).health()));
-      if (healths.some(({ problems }) => String(problems).includes('catching up'))) return false;
+      if (healths.some(({ problems }) => /catching up|balancing its voters/.test(String(problems)))) return false;
       if (healths.some(({ state }) => state === 'starting')) return false;
       return healths.every(({ peers, store }) => store.isFilled === true && peers.every(({ reachable }) => reachable));
     };

@@ -68,6 +68,9 @@ export class Rehearsal {
     );
     await play.start(...cluster.nodes);
     await play.filled();
+    await eventually(async () => !String((await play.client().health()).problems).includes('balancing'), {
+      what: 'the voters',
+    });
     const placement = replicas === 1 ? { 'eu-central': 1 } : byRegion(({ length }) => length);
     await play.client().putNamespace('carts', { placement });
     await play.client().putNamespace('orders', { placement, mode: 'strong' });

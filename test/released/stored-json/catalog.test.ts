@@ -60,6 +60,7 @@ it('a layout in the middle of a change is read and written', () => {
     phase: 'stable',
     lossesAcceptedBelow: 900,
     clusterId: 'c1',
+    wantsBalancedVoters: true,
     regions: [region],
     retired: [{ store: 'us-1', since: 5, ids: ['us-1.a'], retiredAtMs: 1000, returnedAs: 'us-1.b' }],
     running: {

@@ -74,7 +74,7 @@ fixtures:
   layout:
     parsedIn: [server/src/node/layout/former-cluster.ts]
     json: >-
-      {"version":7,"phase":"stable","lossesAcceptedBelow":900,"clusterId":"c1",
+      {"version":7,"phase":"stable","lossesAcceptedBelow":900,"clusterId":"c1","wantsBalancedVoters":true,
       "regions":[{"name":"eu","stores":[{"name":"eu-1","region":"eu","capacity":2,"correction":1.5,"joined":3,"zone":"a"}],
       "formerStores":[{"name":"eu-0","region":"eu","capacity":2,"correction":1.5,"joined":1,"zone":"a","left":3}],"nonVoters":["eu-1"]}],
       "retired":[{"store":"us-1","since":5,"ids":["us-1.a"],"retiredAtMs":1000,"returnedAs":"us-1.b"}],

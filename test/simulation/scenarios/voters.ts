@@ -1,7 +1,8 @@
 // Only some stores vote on the metadata. It survives the loss of any region, and a revoked token stays revoked.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
-import { optionsOf, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
+import { onCluster, optionsOf, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
+import { untilStable } from '@meridian/server/node/layout/rebalance/changing-cluster.testing';
 import { isAccept } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { insist } from '../changes/application.ts';
 import { Operator } from '../changes/operator.ts';
@@ -141,6 +142,51 @@ export function nonVoterGetsNewDiskWhileVoterIsDown(): Promise<void> {
     await cluster.start('us-2');
     await cluster.settle();
     ok(cluster.node('us-2').isBootstrapped, 'a store that has never voted waits for all voters');
+  });
+}
+
+const agreedLayout = (cluster: TestCluster) => cluster.node('ap-1').service.layout.agreed(optionsOf());
+
+/** Clients write while the voters change. An operator's later choice stands. */
+export function newClusterBalancesItsVoters(): Promise<void> {
+  const play = async (cluster: TestCluster): Promise<void> => {
+    await cluster.put('eu-2', 'early', 'value', { level: 'quorum' });
+    const isBalancing = async () =>
+      String((await cluster.node('ap-1').service.status.health()).problems).includes('balancing');
+    deepStrictEqual(await isBalancing(), cluster.node('ap-1').layoutProgress.phase !== 'stable');
+    await untilStable(cluster);
+    deepStrictEqual(await isBalancing(), false);
+    deepStrictEqual((await agreedLayout(cluster)).voters, ['us-1', 'eu-1', 'ap-1']);
+    const large = ['eu-1', 'eu-2', 'eu-3'];
+    for (const node of large) cluster.crash(node);
+    await cluster.settle();
+    await cluster.node('us-1').service.namespaces.put('meanwhile', {}, optionsOf());
+    deepStrictEqual(await cluster.get('ap-1', 'early'), ['value']);
+    for (const node of large) await cluster.start(node);
+    await cluster.settle();
+    const { version } = await agreedLayout(cluster);
+    await cluster
+      .node('us-1')
+      .applyLayout(cluster.simulated.layout.regions, version, { ...optionsOf(), voting: 'all' });
+    await untilStable(cluster);
+    await cluster.settle();
+    await untilStable(cluster);
+    deepStrictEqual((await agreedLayout(cluster)).voters.length, 5);
+  };
+  return onCluster({ us: 1, eu: 3, ap: 1 }, play, ({ simulated }) => {
+    simulated.keepsAllVoters = false;
+  });
+}
+
+export function upgradedClusterKeepsItsVoters(): Promise<void> {
+  return onCluster(FOUR, async (cluster) => {
+    cluster.simulated.keepsAllVoters = false;
+    for (const { name } of cluster.simulated.members) {
+      cluster.wipe(name);
+      await cluster.start(name);
+      await cluster.settle();
+    }
+    deepStrictEqual([(await agreedLayout(cluster)).voters.length, cluster.node('us-1').layoutProgress.epoch], [4, 0]);
   });
 }
 

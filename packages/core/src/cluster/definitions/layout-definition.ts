@@ -43,6 +43,8 @@ export interface LayoutDefinition {
   readonly lossesAcceptedBelow?: number | undefined;
   /** The cluster's permanent id, once the nodes have agreed on one. Setting it does not change `version`. */
   readonly clusterId?: string | undefined;
+  /** Set in a new cluster whose first change is to balance its voters (`first-voters.ts`). */
+  readonly wantsBalancedVoters?: boolean | undefined;
 }
 
 /** The layout of a running cluster. During a change there are two: data moves from `before` to `after`, phase by phase. */

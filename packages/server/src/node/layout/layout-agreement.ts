@@ -33,12 +33,15 @@ export class LayoutAgreement {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters<LayoutDefinition>;
   readonly #defaultNamespace: DefaultNamespace;
+  readonly #completeFirst: (first: LayoutDefinition) => LayoutDefinition;
 
   constructor(
     context: Dependencies,
     definitions: DefinitionRegisters<LayoutDefinition>,
     defaultNamespace: DefaultNamespace,
+    completeFirst = (first: LayoutDefinition) => first,
   ) {
+    this.#completeFirst = completeFirst;
     this.#context = context;
     this.#definitions = definitions;
     this.#defaultNamespace = defaultNamespace;
@@ -90,7 +93,7 @@ export class LayoutAgreement {
     if (!catalog.layout.latest) await this.#defaultNamespace.settle(options);
     const agreed = await this.change(options, (currentLayout) =>
       // This node may first learn of the agreed layout from this read.
-      currentLayout ? undefined : buildLayoutDefinition(placement.layout),
+      currentLayout ? undefined : this.#completeFirst(buildLayoutDefinition(placement.layout)),
     );
     if (agreed)
       log.info(

@@ -5,6 +5,7 @@
 // phase starts once all stores have finished their work for the previous one. A `RunningLayout` describes such a
 // change: the old layout, the new layout and the current phase. docs/internals/placement.md explains the phases.
 
+import { withWishForBalance } from '@meridian/core/cluster/definitions/first-voters';
 import { LAYOUT_DEFINITION_NAME, type RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { nodesIn } from '@meridian/core/cluster/placement/file-nodes';
@@ -24,6 +25,7 @@ import type { NodeContext } from '../store/context.ts';
 import type { Strong } from '../strong/strong.ts';
 import { clusterIdJob } from './cluster-id.ts';
 import { FirstLayout } from './first-layout.ts';
+import { firstVotersJob } from './first-voters.ts';
 import { LayoutAgreement } from './layout-agreement.ts';
 import { oldCopyRemovalJob } from './old-copy-removal.ts';
 import { CatchUpBarrier } from './rebalance/catch-up-barrier.ts';
@@ -85,6 +87,8 @@ interface Collaborators {
   readonly absentRecords: AbsentRecords;
   readonly definitions: DefinitionRegisters;
   readonly defaultNamespace: DefaultNamespace;
+  /** See `NodeOptions`. */
+  readonly keepsAllVoters: boolean | undefined;
   /** Whether watchers that read this store could not yet move to the new replicas. */
   readonly awaitsWatermark: () => boolean;
   /** Called whenever the placement has changed, with the peers that have left the layout. */
@@ -120,6 +124,7 @@ export interface LayoutManager {
       | 'oldCopies'
       | 'agreement'
       | 'clusterId'
+      | 'firstVoters'
       | 'storeReturn'
       | 'news'
       | 'connections'
@@ -140,6 +145,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
     context,
     new DefinitionRegisters(context, proposer),
     collaborators.defaultNamespace,
+    collaborators.keepsAllVoters ? undefined : withWishForBalance,
   );
   // Requests the replication streams of all other stores again.
   const followAllAgain = () => receiver.followAllAgain();
@@ -236,6 +242,7 @@ export function buildLayout(context: Dependencies, collaborators: Collaborators)
       oldCopies: oldCopyRemovalJob(context, linkOwner, clean),
       agreement: agreement.job,
       clusterId: clusterIdJob(context, agreement),
+      firstVoters: firstVotersJob(context, changes),
       storeReturn: returnedStore.job,
       news: propagation,
       connections,

@@ -79,6 +79,7 @@ export function backgroundTasks(components: NodeComponents): readonly Background
     layout.tasks.first, // Saves the layout with its nodes.
     layout.tasks.agreement, // Proposes the first layout of a new cluster.
     layout.tasks.clusterId, // Assigns the cluster id.
+    layout.tasks.firstVoters, // Balances the voters of a new cluster.
     layout.tasks.storeReturn, // Brings this store back after it was retired.
     layout.tasks.news, // Sends the layout to nodes that are behind.
     layout.tasks.connections, // Disconnects from nodes that have left.

@@ -57,6 +57,8 @@ export interface NodeOptions extends BackupOptions, GcOptions, RepairOptions {
   readonly processLoad?: () => ProcessLoad;
   /** For the simulator: creates clusters and namespaces as before `NEW_DEFAULTS_SINCE`, with one replica per region. */
   readonly keepsOldDefaults?: boolean;
+  /** For the simulator: a new cluster does not balance its voters, like one that an earlier release has created. */
+  readonly keepsAllVoters?: boolean;
   /** How long a dropped namespace can be restored. Default: `DROP_RETENTION_MS`. */
   readonly dropRetentionMs?: number;
   /** The node's watcher limit, and the page sizes for watchers. Default: `WATCH_LIMITS`. */

@@ -1,4 +1,5 @@
 import { storeNameOf } from '@meridian/core/base/ids';
+import { awaitsFirstVoters } from '@meridian/core/cluster/definitions/first-voters';
 import { type AbnormalState, describeNodeState } from '@meridian/core/cluster/node-status';
 import type { NodeContext } from '../context.ts';
 import { type Accusation, openAccusations } from '../losses/accusations.ts';
@@ -9,6 +10,7 @@ export type ProblemSources = Pick<
   NodeContext,
   | 'adapterProblems'
   | 'cacheProblem'
+  | 'catalog'
   | 'clusterClock'
   | 'incompleteStores'
   | 'links'
@@ -18,6 +20,7 @@ export type ProblemSources = Pick<
   | 'membership'
   | 'metrics'
   | 'peers'
+  | 'placement'
   | 'splitStore'
   | 'status'
   | 'store'
@@ -45,6 +48,9 @@ export function listNodeProblems(context: ProblemSources): readonly string[] {
     ...(context.splitStore.problem ? [context.splitStore.problem] : []),
     ...(otherPrimary ? [otherPrimary] : []),
     ...context.membership.problems(),
+    ...(status.isStoreReadable && awaitsFirstVoters(context.catalog.layout.latest, context.placement.layout.regions)
+      ? ['the new cluster is still balancing its voters, which needs all stores; wait']
+      : []),
     ...slowProblems(context),
     ...rejections.map(([node, reason]) => `it cannot connect to ${node}: ${reason}`),
     ...linkProblems(context),
