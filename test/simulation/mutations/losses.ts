@@ -19,7 +19,7 @@ export const LOSS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       { file: `${NODE}/heartbeat/heartbeat.ts`, find: 'return isFirstLayout && ', replacement: 'return false && ' },
     ],
-    foundBy: scenario('cluster-files', 'emptyDiskHasAnotherFile'),
+    foundBy: scenario('cluster-files', 'newNodesHaveDifferentFiles'),
   },
   'lost-majority-unnoticed': {
     rule: 'strong keys whose majority came back empty are rejected',

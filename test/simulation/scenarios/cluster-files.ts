@@ -3,7 +3,14 @@
 
 import { deepStrictEqual, match, notStrictEqual, ok, rejects } from 'node:assert';
 import { type Layout, layoutFingerprint } from '@meridian/core/cluster/placement/layout';
-import { codeOf, layoutOf, optionsOf, TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
+import {
+  codeOf,
+  layoutOf,
+  onCluster,
+  optionsOf,
+  TestCluster,
+  THREE_REGIONS,
+} from '@meridian/server/node/cluster.testing';
 import { beginChange, untilStable } from '@meridian/server/node/layout/rebalance/changing-cluster.testing';
 import { onStrongCluster, type StrongClients } from '@meridian/server/node/strong/registers/strong-cluster.testing';
 
@@ -55,7 +62,8 @@ async function expectUnharmed(clients: StrongClients, differingNodes: readonly s
     ok(cluster.node(name).service.status.isReady(), `${name} is not ready`);
     for (const key of KEYS) {
       notStrictEqual(await codeOf(clients.create(name, key, 'second')), 'no error', `${name} grants ${key} again`);
-      deepStrictEqual([await clients.get(name, key), await cluster.get(name, key, CARTS)], ['first', ['value']]);
+      const reads = await Promise.all([clients.get(name, key), cluster.get(name, key, CARTS)]).catch(String);
+      deepStrictEqual(reads, ['first', ['value']]);
     }
   }
   await expectDiffering(cluster, differingNodes);
@@ -110,6 +118,20 @@ export function emptyDiskHasAnotherFile(): Promise<void> {
     await restart(cluster, ['us-1'], withLargerShare(file));
     deepStrictEqual(held().toSorted(), before);
     await expectUnharmed(clients, ['us-1']);
+  });
+}
+
+/** Nothing tells which file is right, so no node serves until they have the same. */
+export function newNodesHaveDifferentFiles(): Promise<void> {
+  const file = layoutOf({ us: 3 });
+  const play = async (cluster: TestCluster): Promise<void> => {
+    for (const node of NODES) await rejects(cluster.put(node, 'key', 'value'), /give all nodes the same cluster file/);
+    cluster.member('us-1').file = undefined;
+    await restart(cluster, ['us-1'], file);
+    for (const node of NODES) await cluster.put(node, 'key', 'value');
+  };
+  return onCluster({ us: 3 }, play, (cluster) => {
+    cluster.member('us-1').file = withLargerShare(file);
   });
 }
 

@@ -76,7 +76,7 @@ async function rollBackAfterHandover(operator: Operator, handOver: () => Promise
   await operator.wait(CHANGE_MS);
   cluster.passes = (from, to, message) => from === 'us-1' || withoutStreamsTo('eu-1')(from, to, message);
   const restarted = operator.restart('eu-1', snapshot);
-  await operator.wait(3_000);
+  await operator.wait(8_000);
   cluster.passes = () => true;
   await restarted;
 }

@@ -68,7 +68,22 @@ export function storeRegainsItsOldCopiesOnline(): Promise<void> {
 }
 
 export function newDiskReadsOldCopies(): Promise<void> {
-  return afterEarlierRelease((operator) => operator.restart('us-3', new SimulatedDisk()));
+  return afterEarlierRelease(async (operator) => {
+    const { cluster } = operator;
+    cluster.wipe('us-3');
+    // The bootstrap could otherwise end before it has met the stores with the old copies.
+    cluster.passes = withoutStream('eu-1', 'us-3');
+    await cluster.start('us-3');
+    await operator.wait(2_000);
+    cluster.passes = () => true;
+    await operator.untilBootstrapped();
+    // A later comparison would remove them too.
+    deepStrictEqual(
+      [...cluster.disk('us-3').durableKeys()].filter((key) => key.includes('gone')),
+      [],
+    );
+    await operator.settle();
+  });
 }
 
 /** While a store is gaining the keys, it does not take their rows for old copies, but it is not clean either. */
@@ -287,8 +302,9 @@ export function storeReturnsUnawareOfItsRetirement(): Promise<void> {
 /** The disk has taken part in no online change, and still has all its keys. */
 export function removedStoreIsAddedAgain(): Promise<void> {
   return afterHistory({ us: 4 }, { us: 3 }, async (operator) => {
-    const disk = operator.cluster.disk('us-4').copy();
-    await operator.changeOnline({ remove: 'us-4' });
+    const disk = operator.cluster.disk('us-4');
+    operator.cluster.crash('us-4');
+    await operator.changeAsEarlierRelease({ remove: 'us-4' });
     await operator.deleteForGood(GONE);
     await operator.changeOnline({ add: 'us-4', disk });
   });
@@ -303,6 +319,11 @@ export function deadRowsOfGoneStoresAreRemoved(): Promise<void> {
     await operator.wait(1_000);
     await operator.restart('us-1', new SimulatedDisk());
     await operator.changeAsEarlierRelease({ remove: 'us-4' });
+    // Only stores that all start with an outdated bootstrap cannot inherit claims from each other.
+    for (const { process } of cluster.simulated.alive)
+      await process!.store.setMetadataEntry('filled-under-layout', 'another');
+    await operator.restartAll();
+    await operator.settle();
     const bootstraps = (): number =>
       cluster.simulated.log.filter((line) => line.includes('bootstrap.restarted')).length;
     const bootstrapsBefore = bootstraps();
