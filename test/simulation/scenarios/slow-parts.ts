@@ -93,6 +93,7 @@ function replaceMeetingNode(headStartMs: number): Promise<void> {
     const { time } = cluster;
     const transfer = (node: string) =>
       msOf(cluster, () => transact(cluster, node, [add('a', -1), add('b', 1)])).catch(() => Number.POSITIVE_INFINITY);
+    await cluster.settle();
     cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== DECIDED;
     for (let round = 0; round < 4; round++) await Promise.all(['eu-1', 'ap-1'].map(transfer));
     cluster.passes = () => true;
