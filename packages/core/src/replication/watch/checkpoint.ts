@@ -41,8 +41,7 @@ export interface CursorBasis {
   /** Whether the namespace resolves conflicts by last writer wins. */
   readonly isLww: boolean;
   /**
-   * The fingerprint of the cluster file. The file determines the layout until the first online layout
-   * change, after which `epoch` is above 0.
+   * The fingerprint of the first layout, which is in force until an online layout change.
    */
   readonly clusterFileFingerprint: number;
   readonly epoch: number;

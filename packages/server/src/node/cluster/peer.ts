@@ -151,10 +151,10 @@ export class Peer {
   protocol: number | undefined;
   /** The versions of the peer's program and store. `undefined` until a ping reports them. */
   versions: PeerVersions | undefined;
-  /** What the peer reports about its cluster file and the stores that it reaches. `undefined` until a ping reports it. */
+  /** What the peer reports about its layout and the stores that it reaches. `undefined` until a ping reports it. */
   layout: PeerLayout | undefined;
   /**
-   * Whether the peer and this node both place keys by their cluster files, and the files differ. The nodes then treat each other
+   * Whether the peer and this node have different first layouts, and know of no online change. The nodes then treat each other
    * as down, because they would count different replicas as a majority, and omit the wrong keys from their streams.
    */
   hasDifferentPlacement = false;

@@ -80,11 +80,11 @@ export class PeerCalls {
         ),
       );
     if (permit?.leftMs() === 0 || this.#mayBeAbandoned(from, request)) return Promise.reject(permitExpired());
-    // The epoch numbers the phases of layout changes. It is 0 while nodes still place keys by their cluster files.
+    // The epoch numbers the phases of layout changes. It is 0 until the first such change.
     const epoch = readExtraField(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
-    // `hasDifferentPlacement`: the two nodes' cluster files would put keys on different stores.
+    // `hasDifferentPlacement`: the two nodes' layouts would put keys on different stores.
     if (epoch === 0 && this.#context.peers.get(from)?.hasDifferentPlacement && dependsOnLayout(call))
       return Promise.reject(
         new MeridianError(

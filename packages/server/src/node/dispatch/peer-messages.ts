@@ -138,12 +138,12 @@ export class PeerMessages implements TransportHandler {
     if (peer.isFenced && !isHeartbeat(message[KIND])) return;
     if (isReply(message[KIND])) peers.recordReply(peer);
     // With `FOLLOW`, a peer subscribes to this store's replication stream. A peer `hasDifferentPlacement` if its
-    // cluster file and this node's would put keys on different stores.
+    // layout and this node's would put keys on different stores.
     if (message[KIND] === wire.FOLLOW) {
       this.#collaborators.notices.onPeerReconnected();
       if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;
     }
-    // Drop the changes of a peer that places keys differently. It may not know yet that the cluster files differ.
+    // Drop the changes of a peer that places keys differently. It may not know yet that the layouts differ.
     if (message[KIND] === wire.REPLICATION_BATCH && peer.hasDifferentPlacement) return;
     this.#handlers[message[KIND]]?.(message, peer);
     if (message[KIND] === wire.HELLO || message[KIND] === wire.PING) this.#context.rejections.onGreeted(peer);

@@ -16,11 +16,11 @@ function connectionsUnder(file: Layout) {
   const connections = new LayoutConnections(context as never, { setNodes } as never, { sendLayoutTo } as never);
   return {
     sendLayoutTo,
-    follow(running: RunningLayout): void {
+    follow: (running: RunningLayout): void => {
       placement.adoptLayout(running);
       connections.follow(running);
     },
-    dialedAfter(ms: number): readonly string[] {
+    dialedAfter: (ms: number): readonly string[] => {
       nowMs += ms;
       connections.onTick();
       return setNodes.mock.lastCall?.[0].map(({ name, peer }: LayoutNode) => (peer === '-' ? name : `${name}@${peer}`));
