@@ -29,10 +29,14 @@ export function removedNodesServeNothing(): Promise<void> {
     await cluster.time.sleep(20_000);
     const check = async (node: string): Promise<void> => {
       await serve(cluster, node);
-      const { changeFeed, status } = cluster.node(node).service;
-      const calls = [cluster.get(node, 'card'), cluster.put(node, 'order', 'lost')];
+      const { backups, changeFeed, status } = cluster.node(node).service;
+      const calls = [
+        cluster.get(node, 'card'),
+        cluster.put(node, 'order', 'lost'),
+        backups.start({ target: 'file:///leak' }, optionsOf()),
+      ];
       const codes = await Promise.all([...calls, changeFeed.after(0, 9, undefined)].map(codeOf));
-      deepStrictEqual(codes, Array(3).fill('REPLICA_UNAVAILABLE'));
+      deepStrictEqual(codes, Array(4).fill('REPLICA_UNAVAILABLE'));
       equal((await status.health()).state, 'left');
     };
     await Promise.all(removed.map(check));

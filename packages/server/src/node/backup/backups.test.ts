@@ -115,7 +115,7 @@ it('tells the client why a place is rejected, and takes no place of another clus
   const store = { id: 'us.new', positions: { has: (id: string) => id === 'us.old' } };
   const lostKeys = { salvage: { formerIds: ['us.damaged'] } };
   const backups = new Backups(
-    stub({ store, lostKeys, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
+    stub({ store, lostKeys, status: {}, clock: manualClock(0), peers: { all: () => [{ storeId: 'eu.a' }].values() } }),
     stub({}),
     {
       random: stub({}),
