@@ -1,47 +1,11 @@
 // @module-tag ci
 
-import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
-import type { StoreName } from '@meridian/core/base/ids';
-import { openPostgresDatabase, type PostgresDatabase } from '@meridian/server/adapters/postgres/postgres-database';
-import type { PostgresSettings } from '@meridian/server/adapters/postgres/settings';
-import { systemClock } from '@meridian/server/adapters/system/system-clock';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { Section } from '../../support/manual.ts';
-import { PostgresServer } from '../../support/postgres/postgres.ts';
 import { append, put, read, wordsIn } from '../../support/postgres/postgres-transactions.ts';
-import { condaProgram } from '../../support/system-packages.ts';
-import { systemRandom } from '../../support/system-random.ts';
+import { expectGuarded, name, open, REJECTION, server, sql, useGuardedDatabase } from './write-guard.testing.ts';
 
-const REJECTION = 'only Meridian may change meridian.records';
-
-let server: PostgresServer;
-/** The database of the running test. It has a store with the key `k`. */
-let name: string;
-beforeAll(async () => {
-  server = await PostgresServer.start({ settings: { wal_level: 'logical' } });
-});
-afterAll(() => server.remove());
-beforeEach(async () => {
-  name = await server.newDatabase();
-  const database = await open();
-  await put(database, 'k', 'v');
-  await database.close();
-});
-
-async function open(changes: Partial<PostgresSettings> = {}, database = name): Promise<PostgresDatabase> {
-  const parts = { storeName: 'us-1' as StoreName, random: systemRandom, clock: systemClock };
-  const opened = await openPostgresDatabase({ settings: server.settings(database, changes), ...parts });
-  onTestFinished(() => opened.close());
-  return opened;
-}
-
-const sql = (text: string, database = name) => server.query(text, database);
-const expectGuarded = (database = name) =>
-  expect(sql('DELETE FROM meridian.records', database)).rejects.toThrow(REJECTION);
+useGuardedDatabase();
 
 it('rejects every change of the records by another program, even by a superuser', async () => {
   const database = await open();
@@ -110,45 +74,4 @@ it('lets logical replication fill and change a guarded table', async () => {
   await put(await open(), 'k', 'changed');
   await expect.poll(() => rows(copy), { timeout: 30_000 }).toEqual(await rows(name));
   await expectGuarded(copy);
-});
-
-describe('pg_restore', { tags: 'release/runbooks' }, () => {
-  let directory: string;
-  beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'meridian-dump-'));
-    await run('pg_dump --dbname "$DATABASE_URL" --format custom --file whole.dump');
-    return () => rmSync(directory, { recursive: true });
-  });
-
-  function run(command: string, database = name): Promise<unknown> {
-    const PATH = [dirname(condaProgram('postgresql', 'pg_restore')), process.env.PATH].join(delimiter);
-    const env = { PATH, DATABASE_URL: server.url(database) };
-    return promisify(execFile)('sh', ['-c', command], { cwd: directory, env });
-  }
-  const restore = (flags: string, database = name) =>
-    run(`pg_restore --dbname "$DATABASE_URL" --exit-on-error ${flags} whole.dump`, database);
-
-  it('restores a whole dump with its guard, into an empty database or over the old one', async () => {
-    for (const database of [await server.newDatabase(), name]) {
-      await restore('--clean --if-exists', database);
-      await expectGuarded(database);
-      expect(await read(await open({}, database), 'k')).toBe('v');
-    }
-  });
-
-  it('cannot add old rows to a store', async () => {
-    await expect(restore('--data-only --table records')).rejects.toThrow(REJECTION);
-  });
-
-  it("gives a table that was restored alone its indexes and its guard back, with the runbook's command", async () => {
-    const indexes = () => sql("SELECT indexdef FROM pg_indexes WHERE schemaname = 'meridian' ORDER BY 1");
-    const before = await indexes();
-    await restore('--clean --table records');
-    expect(await indexes()).toHaveLength(before.length - 2);
-    for (const command of new Section('operations/runbooks.md', 'A table was emptied or restored alone').commands())
-      await run(command);
-    expect(await indexes()).toEqual(before);
-    await expectGuarded();
-    await put(await open(), 'k', 'new');
-  });
 });

@@ -24,6 +24,7 @@ function feedOf(rows: readonly object[], removed: readonly object[] = [], isDefa
   const feed = new ChangeFeed(
     stub<NodeContext>({
       self: { store: 'us' },
+      status: { mayRead: true },
       incompleteStores: { ids: () => [] },
       store: { changes: vi.fn().mockResolvedValue({ rows, upTo: 9, isComplete: true }) },
       catalog: {
