@@ -53,7 +53,7 @@ spec:
       labels: { app.kubernetes.io/name: meridian, app.kubernetes.io/component: node }
     spec:
       automountServiceAccountToken: false
-      # Kubernetes would add variables named after services, and a node refuses unknown ones that begin with MERIDIAN_.
+      # A node needs none of the variables that Kubernetes would add for each Service.
       enableServiceLinks: false
       # Longer than preStop plus --stop-delay-ms plus --stop-timeout-ms plus the ten seconds that a node may take to close its store.
       terminationGracePeriodSeconds: 30
