@@ -152,7 +152,8 @@ async function startCluster(directory: string, dependencies: Dependencies) {
   const { bytes } = readSecret(clusterFile.secretFile);
   const settings = settingsFor(
     NODE_SETTINGS,
-    { logLevel: 'error' },
+    // The node would log to this command's standard output.
+    { logLevel: 'silent' },
     { ...dependencies, env: {}, workingDirectory: directory },
   );
   const node = await dependencies.serve({ clusterFile, secrets: [bytes], nodeName, settings });
