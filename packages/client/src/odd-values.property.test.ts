@@ -41,7 +41,7 @@ const OPTIONS: Arguments = {
   ...each(orNone(DURATION, null), 'timeoutMs', 'maxStalenessMs', 'progressMs'),
   ...each(orNone(LIMIT, null), 'pageSize', 'batchSize', 'count', 'limit', 'maxItems', 'retryForMs', 'waitMs'),
   ...each(orNone(TEXT, null), 'namespace', 'consistency', 'contentType', 'encoding', 'prefix', 'start', 'end'),
-  ...each(orNone(TEXT), 'key', 'publicKey'),
+  ...each(orNone(TEXT), 'key', 'publicKey', 'id'),
   ...each(orNone(HEADER), 'context', 'ifMatch', 'ifNoneMatch', 'token'),
   ...each(orNone(HEADER, null), 'valueContext', 'overlap', 'idempotencyKey'),
   ...each(

@@ -57,7 +57,7 @@ it('restores the writes between two losses, if only a disk that still bootstraps
   const { rows, namespaces } = await planRestore(sourceOf(cluster), wanted, { cluster: undefined, observer: SILENT });
   const keys: string[] = [];
   for await (const { key } of rows.keys(namespaces[0]!.from)) keys.push(key);
-  const reporters = rows.copies.filter(({ summary }) => summary?.losses.length === 2);
+  const reporters = rows.copies.filter(({ summary }) => (summary?.losses.length ?? 0) > 1);
   await rows.close();
   expect(keys).toEqual(['between']);
   expect(reporters).toMatchObject([{ point: { store: us.storeName }, isBootstrapped: false }]);

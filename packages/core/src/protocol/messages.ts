@@ -263,6 +263,7 @@ const origin = tuple(
   // Asks the receiver to send its own ORIGIN message.
   { wantsReply: flag },
 );
+export const ORIGIN_FIELD = origin.field;
 
 const messages = [
   hello,

@@ -29,7 +29,7 @@ it.each([true, false])('closes a connection after a 503 only if the node is cut 
   opened = await openHttp({ isCutOff: () => isCutOff });
   port = (await opened.http.listen('127.0.0.1', 0)).port;
   opened.service.status.isReady = () => false;
-  const wire = await client().send('GET /health/ready HTTP/1.1\r\nHost: a\r\n\r\n').until('unavailable');
+  const wire = await client().send('GET /health/ready?data=false HTTP/1.1\r\nHost: a\r\n\r\n').until('unavailable');
   expect(wire.text.includes('Connection: close')).toBe(isCutOff);
 });
 

@@ -30,6 +30,7 @@ const NEEDED: Readonly<Record<string, string>> = {
   export: '-',
   list: '',
   watch: '',
+  'namespace drop': 'a --purge',
   'token create': 'a --role=reader',
   'role set': 'a --grant=read:a',
   'layout plan': '',

@@ -1,6 +1,6 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, ORIGIN, PING, PING_FIELD } from '@meridian/core/protocol/messages';
+import { type Message, ORIGIN, ORIGIN_FIELD, PING, PING_FIELD } from '@meridian/core/protocol/messages';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership, StoreOrigin } from './membership.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
@@ -118,9 +118,10 @@ export class ClusterGate extends WrappedTransport {
 
   #onMessage(from: NodeName, message: Message): void {
     if (message[KIND] === ORIGIN) {
-      const [, id, name, , , [storeId], wantsReply] = message;
+      const [, id, name] = message;
+      const [storeId] = message[ORIGIN_FIELD.storeIds];
       if (!this.#handler && !this.earlyReports.has(from)) this.earlyReports.set(from, { storeId, reachesStore: true });
-      if (wantsReply) this.#sendOrigin(from, false);
+      if (message[ORIGIN_FIELD.wantsReply]) this.#sendOrigin(from, false);
       this.#onOrigin(from, { id, name, storeId });
       return;
     }

@@ -2,7 +2,7 @@ import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layou
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { MERGE, MERGE_FIELD, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
 import { KIND } from '@meridian/core/protocol/message-fields';
-import { COMMITTED, type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { COMMITTED, type Message, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, layoutOf, onCluster, optionsOf } from '../../cluster.testing.ts';
@@ -14,7 +14,8 @@ const SHARED_EU = { us: 1, eu: { sharing: 2 } };
 /** Whether eu-2 could learn by this message how far the layout is. */
 function isNews(from: string, to: string, message: Message): boolean {
   const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
-  if (to === 'eu-2') return message[KIND] === COMMITTED || call?.[KIND] === MERGE;
+  const hasLayoutRow = message[KIND] === RESPONSE && JSON.stringify(message).includes(LAYOUT_DEFINITION_NAME);
+  if (to === 'eu-2') return message[KIND] === COMMITTED || call?.[KIND] === MERGE || hasLayoutRow;
   return (
     from === 'eu-2' &&
     call?.[KIND] === REGISTER &&
