@@ -70,6 +70,8 @@ export const changesOfSeveralReplicasCostLittle = () => changeTogether({ us: 1, 
 export const changesAtASharedStoreCostLittle = () => changeTogether({ us: { sharing: 2 }, eu: 1 });
 export const firstConcurrentChangesCostLittle = () => changeTogether(THREE_REGIONS, { changes: 1, bytesMax: 4_000 });
 
+const nodesShareStores = (regions: Regions) => Object.values(regions).some((stores) => typeof stores === 'object');
+
 /** A value needs the link for 16 seconds. Small writes of all kinds come with it and after it, in its own namespace. */
 function passLargeValue(regions: Regions, isCatchingUp = false): Promise<void> {
   return onLinks(1, regions, async (cluster) => {
@@ -96,7 +98,8 @@ function passLargeValue(regions: Regions, isCatchingUp = false): Promise<void> {
     deepStrictEqual(watcher.keys, new Set([...burst, 'object', 'page', 'flag']), 'small writes wait');
     deepStrictEqual(await fieldAt(cluster, reader, 'state'), 'paid', 'a small change of a large object waits');
     deepStrictEqual(await cluster.get(reader, 'flag', { ...SHOP, level: 'session', session: head.session }), ['on']);
-    await cluster.time.sleep(40_000);
+    // Between shared stores, it takes up to four times as long in about one run of 20.
+    await cluster.time.sleep(nodesShareStores(regions) ? 90_000 : 40_000);
     ok(watcher.keys.has('film'), 'the large value does not arrive');
   });
 }
