@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { COMMITS, NEWEST } from '../released/releases.ts';
 import { filledOnce } from '../support/cache-directory.ts';
 import { ROOT } from '../support/installed-packages.ts';
 import { toolsEnvironment } from './tools.ts';
@@ -12,7 +13,7 @@ import { toolsEnvironment } from './tools.ts';
 const INPUTS = {
   debian: [],
   node: [process.version],
-  'npm-cache': [readFileSync(join(ROOT, 'package-lock.json'), 'utf8')],
+  'npm-cache': [readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), COMMITS[NEWEST]],
   postgres: [],
   redis: [],
   systemd: [],
@@ -30,7 +31,8 @@ export function filesOf(name: StandIn): string {
     .update([script, DEBIAN, ...INPUTS[name]].join())
     .digest('hex');
   return filledOnce(`stand-in-${name}-${key.slice(0, 12)}`, (cwd) => {
-    const env = { ...process.env, ...toolsEnvironment(), DEBIAN, NODE: process.execPath, REPOSITORY: ROOT };
+    const inputs = { DEBIAN, NODE: process.execPath, REPOSITORY: ROOT, RELEASE: COMMITS[NEWEST] };
+    const env = { ...process.env, ...toolsEnvironment(), ...inputs };
     execFileSync('bash', ['-euo', 'pipefail', '-c', `umask 022; chmod 755 .\n${script}`], { cwd, env, stdio: 'pipe' });
   });
 }
