@@ -22,6 +22,7 @@ export const OTHER_KINDS: Readonly<Record<string, string>> = {
   operators: 'test/simulation/backups/operators.ts',
   recoveries: 'test/simulation/backups/recoveries.ts',
   repairs: 'test/simulation/backups/repairs.ts',
+  residency: 'test/simulation/backups/residency.ts',
   'cluster-changes': 'test/simulation/changes/run.ts',
   metadata: 'test/simulation/metadata/run.ts',
   engine: 'test/engine/run.ts',

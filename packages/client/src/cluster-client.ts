@@ -96,6 +96,17 @@ export class ClusterClient {
     return this.#requests.withField<{ readonly id: string }>(response, 'id').id;
   }
 
+  /** The region of the node that gets this client's requests. Unlike `health`, it needs only a permission in the namespace. */
+  async nodeRegion(namespace: string): Promise<string> {
+    const response = await this.#requests.ask('GET', path`${namespacePath(namespace)}/partitions`);
+    return this.#requests.withField<{ readonly region: string }>(response, 'region').region;
+  }
+
+  /** Records in the audit log that the caller has deleted keys with this prefix one by one. It deletes nothing. */
+  async reportDeletion(namespace: string, prefix: string, deleted: number): Promise<void> {
+    await this.#requests.ask('POST', path`${namespacePath(namespace)}/deletions`, bodyFromFields({ prefix, deleted }));
+  }
+
   /**
    * Creates a namespace. Of several calls with the same name, in any regions, only one succeeds. The
    * name of a dropped namespace can be reused.
@@ -516,17 +527,22 @@ export class ClusterClient {
   /**
    * Starts an incremental backup of every store to `target`: a directory that all nodes can write to, or a
    * bucket. `backups` reports the progress. `publicKey` encrypts the backup for the key's owner. `takeOver`
-   * lets a restored cluster continue the backups of the lost cluster.
+   * lets a restored cluster continue the backups of the lost cluster. `region` says where the target is, which a
+   * namespace with a `residency` needs.
    */
   async startBackup(
     target: string,
-    options?: { readonly publicKey?: string; readonly takeOver?: boolean },
+    options?: { readonly publicKey?: string; readonly takeOver?: boolean; readonly region?: string },
   ): Promise<Api.BackupStatus> {
-    const { publicKey, takeOver } = validateOptions('startBackup', options, ['publicKey', 'takeOver']);
+    const { publicKey, takeOver, region } = validateOptions('startBackup', options, [
+      'publicKey',
+      'takeOver',
+      'region',
+    ]);
     const response = await this.#requests.ask(
       'POST',
       path`/admin/backups`,
-      bodyFromFields({ target: validateArgument('target', target, TEXT), publicKey, takeOver }),
+      bodyFromFields({ target: validateArgument('target', target, TEXT), publicKey, takeOver, region }),
       { repeated: 'same' },
     );
     return this.#requests.withList<Api.BackupStatus>(response, 'stores');

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { storeNameOf } from '@meridian/core/base/ids';
 import type { Service } from '@meridian/server/node/service/service';
 import { planRestore } from '@meridian/server/restore/plan/plan-restore';
 import { type RestoredNamespace, restore } from '@meridian/server/restore/write/restore';
@@ -20,7 +21,7 @@ type State = ReadonlyMap<string, readonly string[]>;
 /**
  * An operator deletes keys by mistake, and restores them to an earlier time while the application goes on. The law:
  * unless the restore names a key or a gap, the key has the value that it had at that time, or is left alone if it had
- * none. Even seeds have a continuous backup.
+ * none. Even seeds have a continuous backup. Nodes may crash, and uploads fail, around that time.
  */
 export async function runSeed(seed: number): Promise<Outcome> {
   const operator = new Operator(seed);
@@ -50,16 +51,20 @@ async function play(operator: Operator, counts: Record<'exact' | 'named' | 'gaps
   await operator.wait(5_000);
   await operator.backUp(0);
   await work(random.below(6));
+  await disturb(operator);
   const [wanted, atMs] = [await stateOf(operator), operator.nowMs];
   operator.tell('the time to restore');
   await operator.wait(random.pick([SPREAD_MS, 3_000]));
   await work(random.below(3));
+  await disturb(operator);
   for (const key of KEYS.filter(() => random.chance(0.7)))
     await operator.must(({ service }) =>
       service.keyValues.delete(NAMESPACE, key, undefined, requests.options('strong')),
     );
   await work(random.below(3));
   await operator.wait(random.pick([0, 4_000]));
+  await disturb(operator);
+  operator.bucketFails = () => false;
   if (random.chance(0.9)) await operator.backUp(0);
   const before = await stateOf(operator);
   const named = await restoreKeys(operator, atMs, random.chance(0.3));
@@ -75,6 +80,17 @@ async function play(operator: Operator, counts: Record<'exact' | 'named' | 'gaps
         `a restore leaves ${key} at ${after.get(key)?.join()} instead of ${right?.join()}, and does not name it`,
       );
   }
+}
+
+/** A node restarts, or the bucket begins to fail for one store. */
+async function disturb(operator: Operator): Promise<void> {
+  const { cluster, random } = operator;
+  const member = random.pick(cluster.members);
+  if (random.chance(0.15)) operator.bucketFails = ({ store }) => storeNameOf(store) === member.storeName;
+  if (random.chance(0.8)) return;
+  operator.stop([member]);
+  await operator.wait(random.pick([100, 5_000]));
+  await operator.settle();
 }
 
 async function write(operator: Operator, transacts: boolean): Promise<void> {

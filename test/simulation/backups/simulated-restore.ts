@@ -135,6 +135,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
       return away.map(({ name }) => name);
     },
     regions: async () => new Map([...regions].map(([name, stores]) => [name, stores.length])),
+    region: async () => member.region,
     store: async () => ({ name: 'simulated', bytesFree: undefined }),
     prepareNamespace(name, { formerGeneration: generation, formerVersionBase: versionBase, ...settings }) {
       return inVirtualTime(

@@ -76,7 +76,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   // Backups and watermarks, by their target or kind.
   AllStores: '#schedules',
   BackupMaintenance: '#missing #unseen',
-  Backups: '#copies #renewals #scheduled #schedules',
+  Backups: '#copies #renewals #requestedRegions #scheduled #schedules',
   BackupSnapshots: '#led',
   DueCopies: '#due',
   StoredCuts: '#cuts',
@@ -110,7 +110,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   RowRetention: '#samples',
   StrikeCounter: '#strikes',
   LinkMonitor: '#roundTripsMs',
-  Namespaces: '#nonAtomic',
+  Namespaces: '#backupSchedules #nonAtomic',
   SlowRequests: '#kept',
   WaitingRowCounts: '*',
   WritePermits: '#samplesMs',

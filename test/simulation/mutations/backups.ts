@@ -427,6 +427,72 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: seeds('repairs'),
   },
+  'resident-data-in-unknown-target': {
+    rule: 'a target of unknown location gets no resident namespace',
+    edits: [
+      {
+        file: 'packages/core/src/cluster/placement/residency.ts',
+        find: 'region !== undefined && residency.includes(region)',
+        replacement: 'region === undefined || residency.includes(region)',
+      },
+    ],
+    foundBy: seeds('residency'),
+  },
+  'admitted-namespace-joins-running-backup': {
+    rule: 'a namespace that is admitted to a target gets a full copy',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/find-copy.ts',
+        find: 'last.omitted?.some((id) => belongsInTarget(last.region, id, context))',
+        replacement: 'false',
+      },
+    ],
+    foundBy: seeds('residency'),
+  },
+  'restore-ignores-omissions': {
+    rule: 'a restore rejects a copy that has left out rows of its namespace',
+    edits: [
+      {
+        file: 'packages/server/src/restore/read/read-backup.ts',
+        find: 'const omitting = storesOmitting(id);',
+        replacement: 'const omitting: StoreName[] = [];',
+      },
+    ],
+    foundBy: seeds('residency', 100),
+  },
+  'excluded-namespace-stays-in-backup': {
+    rule: 'a target that a residency excludes gets a full copy without the namespace',
+    edits: [
+      {
+        file: 'packages/server/src/node/backup/find-copy.ts',
+        find: 'lastExclusionMs(last.region, context) >= last.copy',
+        replacement: 'false',
+      },
+    ],
+    foundBy: seeds('residency'),
+  },
+  'move-overtakes-residency': {
+    rule: 'a move and a narrower residency cannot both succeed',
+    edits: [
+      {
+        file: 'packages/server/src/node/namespaces/namespaces.ts',
+        find: 'if (change.residency && !isNew) await',
+        replacement: 'if (false) await',
+      },
+    ],
+    foundBy: seeds('residency', 100),
+  },
+  'cancel-leaves-residency': {
+    rule: 'a move into a residency cannot be cancelled',
+    edits: [
+      {
+        file: 'packages/server/src/node/layout/rebalance/layout-changes.ts',
+        find: '      this.#rejectCancelThatLeavesResidency();\n',
+        replacement: '',
+      },
+    ],
+    foundBy: seeds('residency', 100),
+  },
   'new-disk-hides-writes': {
     rule: 'a restore names the writes that only the backup of a replaced disk has',
     edits: [

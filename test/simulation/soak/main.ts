@@ -22,6 +22,7 @@ const KINDS = [
   'operators',
   'recoveries',
   'repairs',
+  'residency',
   'cluster-changes',
   'metadata',
   'large-cluster+outages',

@@ -728,6 +728,10 @@ export interface BackupStatus {
     readonly restorableAtMs: number | null;
     /** Namespaces for which too few stores are known to have a copy. */
     readonly lacking: readonly string[];
+    /** Where the target is. */
+    readonly region?: string;
+    /** Namespaces that the target does not receive, because of where it is. */
+    readonly omitted?: readonly string[];
   }[];
 }
 

@@ -291,6 +291,11 @@ export interface NamespaceSettings {
   readonly conflict?: 'siblings' | 'lww';
   readonly placement?: 'all' | Readonly<Record<string, number>>;
   /**
+   * The only regions that may store the namespace's data: in replicas, backups and caches. The placement defaults to
+   * them. `null` removes the rule.
+   */
+  readonly residency?: readonly string[] | null;
+  /**
    * Which keys stay together on one store of each region. It cannot be changed.
    * - `tag` (default): keys with the same text in braces, such as `{user7}/cart` and `{user7}/name`.
    * - `namespace`: all keys.

@@ -111,6 +111,8 @@ const ABOUT_THE_CLUSTER: readonly Call[] = [
     [
       ['isReady', 1_000],
       ['namespaceId', 'a'],
+      ['nodeRegion', 'a'],
+      ['reportDeletion', 'a', 'b', 1],
       ['changes', 'a', 0],
       ['restoreNamespace', 'a', 'id'],
       ['changeLayout', {}, 1],

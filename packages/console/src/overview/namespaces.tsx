@@ -40,7 +40,14 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
                   </button>
                 </td>
                 <td>{mode ?? 'eventual'}</td>
-                <td>{placementText(namespace)}</td>
+                <td>
+                  {placementText(namespace)}
+                  {namespace.residency && (
+                    <span class="badge" title="Its replicas, backups and caches may be only in these regions.">
+                      residency: {namespace.residency.join(', ')}
+                    </span>
+                  )}
+                </td>
                 <td class="figure">{isOnlyInOtherRegions ? 'elsewhere' : countText(usage?.keys)}</td>
                 <td class="figure wide">{isOnlyInOtherRegions ? '' : bytesText(usage?.bytes)}</td>
                 <td class="figure wide">

@@ -42,6 +42,7 @@ export const ERRORS = {
   KEY_EXISTS: kind(409, 'The key already has a value', 'fix'),
   CONDITION_NEEDS_STRONG_NAMESPACE: kind(409, 'Conditional writes need a strong namespace', 'fix'),
   NAMESPACE_CONFLICT: kind(409, 'The namespace cannot be changed in this way', 'fix'),
+  OUTSIDE_RESIDENCY: kind(409, 'The residency of the namespace does not allow this', 'fix'),
   ACCESS_CONFLICT: kind(409, 'The tokens or roles cannot be changed in this way', 'fix'),
   LAYOUT_CONFLICT: kind(409, 'The layout cannot be changed in this way', 'fix'),
   WRONG_TYPE: kind(409, 'The value is of another kind than this change needs', 'fix'),

@@ -185,11 +185,13 @@ const removed = tuple({ kind: exactValue(REMOVED) }, { namespaces: list(text<Nam
  * Asks a node to back up its store, encrypted with the public key. If both fields are `null`, the node
  * only reports on its last backups. Result: `backupResult`.
  */
-const backup = tuple(
+const backupTo = tuple(
   { kind: exactValue(BACKUP) },
   { target: nullable(text(2048)) },
   { publicKey: nullable(text(4096)) },
 );
+/** `backupTo`, optionally followed by the target's region (`RESIDENCY_SINCE`). */
+const backup = withOptionalFields(backupTo, text(63)) as Shape<readonly [...ValueOf<typeof backupTo>, string?]>;
 
 /** Like SCAN, but reads a page from the end of the range, in reverse order. Result: `listingPageResult`. */
 const scanBack = tuple(

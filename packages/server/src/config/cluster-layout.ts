@@ -55,6 +55,17 @@ export function nodesWithDifferentCache(region: ClusterRegion, node: ClusterNode
   return others.filter((other) => cacheIdentity(other) !== cacheIdentity(node)).map(({ name }) => name);
 }
 
+/** The other regions in which a node names a server of this node's cache, whatever the database or the prefix. */
+export function regionsSharingCache({ regions }: ClusterFile, node: ClusterNode): string[] {
+  const serversOf = ({ cache }: ClusterNode): readonly string[] =>
+    cache === undefined ? [] : parseRedisUrl(cache).servers.map(({ host, port }) => `${host}:${port}`.toLowerCase());
+  const own = serversOf(node);
+  return regions
+    .filter(({ nodes }) => nodes.every(({ name }) => name !== node.name))
+    .filter(({ nodes }) => nodes.flatMap(serversOf).some((server) => own.includes(server)))
+    .map(({ name }) => name);
+}
+
 /**
  * Identifies a cache: all URLs that address the same entries give the same result. All servers of a
  * Redis Cluster belong to one cache, so their names are ignored.

@@ -238,6 +238,9 @@ const CALLS: Readonly<Record<string, readonly Asked[]>> = {
     { path: '/namespaces/dropped/restore', body: { replace: true } },
   ],
   'GET /namespaces/{ns}/partitions': [{ path: '/namespaces/hidden/partitions' }],
+  'POST /namespaces/{ns}/deletions': [
+    { path: '/namespaces/hidden/deletions', body: { prefix: 'hidden', deleted: 1 }, tells: false },
+  ],
   'GET /namespaces/{ns}/ledger': [{ path: '/namespaces/hidden/ledger?key=hidden-key' }],
   'POST /namespaces/{ns}/ledger/restore': [
     { path: '/namespaces/hidden/ledger/restore', body: { key: 'hidden-key', id: HELD.ledgerId } },

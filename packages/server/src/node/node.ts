@@ -50,6 +50,7 @@ export class MeridianNode {
     const options = { ...givenOptions, transport: new VersionGate(this.#clusterGate, givenOptions.log) };
     const components = connectComponents(options, this.#jobs);
     this.#clusterGate.setMembership(components.context.membership);
+    options.store.restrictCache?.((key, region) => components.context.catalog.mayStoreIn(key, region));
     this.#options = options;
     this.#components = components;
     this.service = components.service;

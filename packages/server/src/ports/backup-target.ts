@@ -77,6 +77,8 @@ export interface BackupDestination {
   readonly target: string;
   /** In `age` format: `age1...`. If `undefined`, the backup is not encrypted. */
   readonly publicKey?: string | undefined;
+  /** Where the target is, which decides the namespaces that it receives (`isBackedUpIn`). */
+  readonly region?: string | undefined;
 }
 
 /** A target to which the stores are backed up continuously. */
@@ -87,7 +89,6 @@ export interface BackupSchedule {
   readonly everyMs: number;
   /** The retention: how far back a restore must be possible. */
   readonly keepMs: number;
-  /** The target gets only namespaces that have replicas in this region. */
   readonly region?: string | undefined;
   readonly bytesPerSecond?: number | undefined;
 }

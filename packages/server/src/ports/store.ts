@@ -462,6 +462,8 @@ export interface Store {
    * It never throws: a failure is a rejected promise.
    */
   getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): RecentRecord | Promise<RecentRecord>;
+  /** Set if the store has a cache. Until it is called, a cache that other regions share is bypassed. */
+  restrictCache?(mayStoreIn: MayStoreIn): void;
   /**
    * Reads `keys`, calls `decide` and writes, atomically. Durable when it resolves. Concurrent calls share a commit.
    * An update that only removes records, and may set metadata entries, also succeeds on a full disk, because it frees
@@ -538,3 +540,6 @@ export interface Store {
   /** Finishes the calls that are running, then closes. Later calls fail with StoreFailedError. */
   close(): Promise<void>;
 }
+
+/** Whether the residency of the key's namespace allows this region. */
+export type MayStoreIn = (key: RecordKey, region: string) => boolean;

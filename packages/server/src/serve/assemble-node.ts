@@ -19,7 +19,7 @@ import { type TcpTransport, tcpTransport } from '../adapters/tcp/tcp-transport.t
 import { WanTransport } from '../adapters/wan/wan-transport.ts';
 import type { RunningNode, ServeOptions } from '../cli/dependencies.ts';
 import { type ClusterFile, type ClusterNode, findNode, linkRttMs } from '../config/cluster-file.ts';
-import { layoutFromClusterFile, nodesWithDifferentCache } from '../config/cluster-layout.ts';
+import { layoutFromClusterFile, nodesWithDifferentCache, regionsSharingCache } from '../config/cluster-layout.ts';
 import { linkName } from '../config/measured-regions.ts';
 import type { NodeSettings } from '../config/settings.ts';
 import type { MetricsSummary } from '../http/routes/metrics.ts';
@@ -195,6 +195,7 @@ export async function assembleNode(options: NodeStart) {
     placement.allStores().length > 1,
     settings,
     storeDependencies,
+    regionsSharingCache(clusterFile, nodeEntry),
   );
   await ensureStoreOfCluster(store, placement.layout, settings.adoptStore).catch(async (error: unknown) => {
     await endsWithin(CLOSE_MS_MAX, store.close(), systemClock).catch(() => undefined);

@@ -45,6 +45,7 @@ export async function openStore(
   hasOtherStores: boolean,
   settings: NodeSettings,
   system: System,
+  regionsSharingCache: readonly string[] = [],
 ): Promise<OpenedStore> {
   const onError = (error: unknown): void =>
     system.log.error(
@@ -56,7 +57,7 @@ export async function openStore(
   // Read the cache's settings first, so that nothing is open yet if they are invalid.
   const cache = node.cache === undefined ? undefined : await readCacheSettings(node.cache);
   const opened = await openPostgres(node, system, onError);
-  return cache ? addCache(opened, cache, system) : opened;
+  return cache ? addCache(opened, cache, system, regionsSharingCache) : opened;
 }
 
 async function openEmbedded(
@@ -172,14 +173,19 @@ async function readCacheSettings(url: string): Promise<CacheSettings> {
 }
 
 /** Does not wait for the cache: a node starts even while its cache is unreachable. */
-async function addCache(opened: OpenedStore, settings: CacheSettings, system: System): Promise<OpenedStore> {
+async function addCache(
+  opened: OpenedStore,
+  settings: CacheSettings,
+  system: System,
+  sharedWith: readonly string[],
+): Promise<OpenedStore> {
   const [{ CachedStore }, { cacheMetrics, cacheReadsOf }, { RedisCache }] = await Promise.all([
     import('../adapters/cache/cached-store.ts'),
     import('../adapters/cache/metrics.ts'),
     import('../adapters/redis/redis-cache.ts'),
   ]);
   const cache = new RedisCache({ ...settings, ...system });
-  const store = new CachedStore({ ...settings, ...system, store: opened.store, cache });
+  const store = new CachedStore({ ...settings, ...system, store: opened.store, cache, sharedWith });
   return {
     ...opened,
     store,

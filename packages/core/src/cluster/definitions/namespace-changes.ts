@@ -134,7 +134,9 @@ export function withRestoreTarget(
   keepMs: number,
 ): Definition {
   const oldDefinition = definition ?? { ...DEFAULT_DEFINITION, generation: 0, isDropped: true };
-  const { localReads, ...settings } = { ...settingsOf(oldDefinition), ...toStoredSettings(change) };
+  // The residency of a dropped namespace does not bind the next one of its name.
+  const inherited = { ...settingsOf(oldDefinition), ...(oldDefinition.isDropped && { residency: undefined }) };
+  const { localReads, ...settings } = { ...inherited, ...toStoredSettings(change) };
   const isStrong = settings.mode === 'strong';
   const generation = Math.max(lastGenerationOf(oldDefinition), inBackup.generation) + 1;
   const restoreTarget: HiddenNamespace = {

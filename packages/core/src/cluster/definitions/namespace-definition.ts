@@ -79,7 +79,7 @@ export function namespaceFromDefinition(name: string, definition: Definition | H
 
 /** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
 export function pickNamespaceFields(entry: NamespaceFields): NamespaceFields {
-  return { ...settingsOf(entry), versionBase: entry.versionBase };
+  return { ...settingsOf(entry), versionBase: entry.versionBase, residencyChangedAtMs: entry.residencyChangedAtMs };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

@@ -8,6 +8,7 @@ import {
   type DeadRowCursor,
   type DeadRowPage,
   type Decide,
+  type MayStoreIn,
   type PageLimits,
   type RecentRecord,
   type RowPage,
@@ -45,6 +46,8 @@ export interface CachedStoreOptions extends Omit<GuardedCacheOptions, 'counters'
   readonly ttlMs: number;
   /** Larger records are not cached. */
   readonly valueBytesMax: number;
+  /** The other regions whose stores use the same cache server, which may therefore be in any of them. */
+  readonly sharedWith?: readonly string[];
 }
 
 /**
@@ -79,6 +82,8 @@ export class CachedStore implements Store {
   readonly #clock: Clock;
   readonly #ttlMs: number;
   readonly #valueBytesMax: number;
+  readonly #sharedWith: readonly string[];
+  #mayStoreIn: MayStoreIn = () => false;
   readonly #counters = new CacheCounters();
   /** The sequence of each key's last known change, which reveals stale cache entries. */
   readonly #changed: ChangedKeys;
@@ -97,7 +102,8 @@ export class CachedStore implements Store {
   #rolledBackStoreId: StoreId | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor({ store, cache, clock, log, ttlMs, valueBytesMax, timeoutMs }: CachedStoreOptions) {
+  constructor({ store, cache, clock, log, ttlMs, valueBytesMax, timeoutMs, sharedWith = [] }: CachedStoreOptions) {
+    this.#sharedWith = sharedWith;
     this.#store = store;
     this.#clock = clock;
     this.#ttlMs = ttlMs;
@@ -127,6 +133,15 @@ export class CachedStore implements Store {
     if (isComplete) this.#changed.markCompleteFrom(from);
   }
 
+  restrictCache(mayStoreIn: MayStoreIn): void {
+    this.#mayStoreIn = mayStoreIn;
+  }
+
+  /** If not, even the key's name stays out of the cache. */
+  #mayCache(key: RecordKey): boolean {
+    return this.#sharedWith.every((region) => this.#mayStoreIn(key, region));
+  }
+
   get cacheMetrics(): CacheMetrics {
     const { joinedReads, ...otherCounters } = this.#counters;
     const { state, openedCount } = this.#cache.breaker;
@@ -148,7 +163,8 @@ export class CachedStore implements Store {
    */
   async getRecent(key: RecordKey, isEnough?: (claims: VersionVector) => boolean): Promise<RecentRecord> {
     const { id } = this.#store;
-    if (this.#isClosed || id === this.#rolledBackStoreId || !this.#cache.breaker.isClosed || this.#isBehind) {
+    const isUsable = !this.#isClosed && id !== this.#rolledBackStoreId && this.#cache.breaker.isClosed;
+    if (!isUsable || this.#isBehind || !this.#mayCache(key)) {
       this.#counters.bypasses += 1;
       return this.#readStore(key, isEnough, undefined);
     }
@@ -311,7 +327,8 @@ export class CachedStore implements Store {
       return;
     }
     this.#forgetReads(update);
-    const writes = cacheWritesOf(update, this.#valueBytesMax);
+    const writes = cacheWritesOf(update, this.#valueBytesMax).filter(({ key }) => this.#mayCache(key));
+    if (writes.length === 0) return;
     this.#cacheWritesInFlight += 1;
     await this.#cache.write(update.store, writes);
     this.#cacheWritesInFlight -= 1;
@@ -322,7 +339,7 @@ export class CachedStore implements Store {
     this.#forgetReads(update);
     this.#cache.drop(
       update.store,
-      update.writes.map(({ key }) => key),
+      update.writes.map(({ key }) => key).filter((key) => this.#mayCache(key)),
     );
   }
 

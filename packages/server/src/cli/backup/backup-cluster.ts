@@ -35,6 +35,7 @@ export function createRestoreCluster(flags: ClientFlags, dependencies: Dependenc
         const unreachable = nodes.filter(({ reachable }) => !reachable);
         return unreachable.length === nodes.length ? name : unreachable.map((node) => node.name);
       }),
+    region: async () => (await client.health()).region,
     async store() {
       const { name, bytesFree } = (await client.health()).store;
       return { name: String(name), bytesFree: typeof bytesFree === 'number' ? bytesFree : undefined };

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addClientOptions, addSettings, formatExamples } from '../input/options.ts';
-import { parsePlacementFlag } from '../input/placement.ts';
+import { parsePlacementFlag, parseResidencyFlag } from '../input/placement.ts';
 
 const TARGET =
   'a directory shared by all nodes (file:///backups), a bucket (s3://bucket/prefix), or a target name from the cluster file';
@@ -61,6 +61,7 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       '--public-key <KEY>',
       'encrypt with this key from "meridian backup key" (default: that of the cluster file)',
     )
+    .option('--region <REGION>', 'where the target is, so that it may receive the namespaces that reside there')
     .option('--take-over', 'take over this location from the original cluster, after a restore or rename')
     .addHelpText(
       'after',
@@ -152,6 +153,12 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
       'replicas per region, such as us-east=1,eu-central=2, or all (default: the live placement, or else that of the backup)',
       parsePlacementFlag,
     )
+    .option(
+      '--residency <REGIONS>',
+      'the residency in place of the one in the backup; with --all, for each namespace that has one',
+      parseResidencyFlag,
+    )
+    .option('--no-residency', 'ignore the residency in the backup')
     .option('--plan', 'only print the plan')
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(

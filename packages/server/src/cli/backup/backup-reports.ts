@@ -16,6 +16,7 @@ import { errorLine } from '../failure-text.ts';
 import { printNotice } from '../output/print.ts';
 import { NO_PROGRESS, startProgress } from '../transfer/progress.ts';
 import { formatUtcTime, rethrowAsCommandFailure } from './backup-target.ts';
+import { neverHeldText, outsideResidencyText } from './residency-reports.ts';
 
 const REPLACE_EFFECT = 'That drops the current keys, which can be restored like a dropped namespace.';
 const RESTORE_POINT_TEXTS = {
@@ -242,10 +243,9 @@ function rejectionFailure(
         `Too few stores have a complete backup, from that time or at the newest restore point, to restore roles and tokens reliably, so a revoked token could work again. ${adviceText(alternatives, 'accepts that risk')}`,
       );
     case 'never-held':
-      return new CommandFailure(
-        EXIT.notFound,
-        `${targetArgument} backs up only namespaces with replicas in ${rejection.region}, so it never held ${rejection.namespace}. Use a target in its region.`,
-      );
+      return new CommandFailure(EXIT.notFound, neverHeldText(targetArgument, rejection));
+    case 'outside-residency':
+      return new CommandFailure(EXIT.conflict, outsideResidencyText(rejection), { code: 'OUTSIDE_RESIDENCY' });
     case 'no-such-store':
       return new CommandFailure(
         EXIT.usage,

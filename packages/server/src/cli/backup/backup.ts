@@ -30,12 +30,13 @@ import {
 interface CreateFlags extends ClientFlags {
   readonly publicKey?: string;
   readonly takeOver?: boolean;
+  readonly region?: string;
 }
 
 export async function create(targetArgument: string, flags: CreateFlags, dependencies: Dependencies): Promise<void> {
   const startedMs = performance.now();
   const target = normalizeTarget(targetArgument, dependencies);
-  const { stores, missing } = await backUp(target, flags, dependencies);
+  const { stores, missing, omitted, unprotected } = await backUp(target, flags, dependencies);
   const records = stores.reduce((sum, store) => sum + store.records, 0);
   const bytes = stores.reduce((sum, store) => sum + store.bytes, 0);
   const completionTimesMs = stores.map((store) => store.completeAtMs ?? 0);
@@ -45,11 +46,16 @@ export async function create(targetArgument: string, flags: CreateFlags, depende
   const what = `${plural(stores.length, 'store')} to ${target} as of ${formatUtcTime(completeAtMs)}`;
   const statistics = `${plural(records, 'record')} (${bytesText(bytes)}) had changed, and were copied in ${durationText(performance.now() - startedMs)}`;
   await printOutcome(
-    `Backed up ${what}. ${statistics}. Use --at ${restoreAt} to restore this backup.`,
-    { target, completeAtMs, restoreAt, records, bytes, missing, stores },
+    `Backed up ${what}. ${statistics}. Use --at ${restoreAt} to restore this backup.${omitted.length > 0 ? ` Left out, because of where the target is: ${omitted.join(', ')}.` : ''}`,
+    { target, completeAtMs, restoreAt, records, bytes, missing, omitted, stores },
     flags,
     dependencies,
   );
+  if (unprotected.length > 0)
+    throw new CommandFailure(
+      EXIT.failed,
+      `No known target holds ${unprotected.join(', ')}. Back up to a target in a region that may store that data, and say where it is: with --region, or as its "region" in the cluster file.`,
+    );
 }
 
 /**
@@ -58,16 +64,21 @@ export async function create(targetArgument: string, flags: CreateFlags, depende
  */
 async function backUp(
   target: string,
-  { publicKey, takeOver, ...flags }: CreateFlags,
+  { publicKey, takeOver, region, ...flags }: CreateFlags,
   dependencies: Dependencies,
 ): Promise<TakenBackup> {
   const client = clientOf(flags, dependencies);
   const cluster = {
     start: () =>
-      client.startBackup(target, { ...(publicKey !== undefined && { publicKey }), ...(takeOver && { takeOver }) }),
+      client.startBackup(target, {
+        ...(publicKey !== undefined && { publicKey }),
+        ...(takeOver && { takeOver }),
+        ...(region !== undefined && { region }),
+      }),
     status: () => client.backups(),
   };
-  const { stores, missing } = await takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
+  const taken = await takeBackup(target, cluster, REAL_TIME, printingObserver(flags, dependencies));
+  const { stores, missing } = taken;
   if (stores.length === 0)
     throw new CommandFailure(
       EXIT.unreachable,
@@ -90,7 +101,7 @@ async function backUp(
       `The backup was written, but has no consistent snapshot across stores. The store ${storeWithoutCut.store} reports that ${storeWithoutCut.problem}. Restoring a namespace with transactions could fall back to an earlier backup, or include a partial transaction. Run this again when all stores can be reached.`,
       flags,
     );
-  return { stores, missing };
+  return taken;
 }
 
 const COLUMNS = [

@@ -84,12 +84,14 @@ async function runDrill(
   };
   // If the restore point is unsafe, `planOrSuggestAlternatives` fails and suggests others. `from` is a namespace as
   // backed up.
-  const plan = await planOrSuggestAlternatives(source, { kind: 'all' }, { cluster, observer });
+  // No residency applies to the drill's cluster, whose region is made up. The operator chooses where it runs.
+  const plan = await planOrSuggestAlternatives(source, { kind: 'all' }, { cluster, observer, residency: null });
   try {
     // The printed plan shows the backup's placement, because that of the drill's single node is irrelevant to the user.
     const namespaces = plan.namespaces.map((one) => ({
       ...one,
       placement: one.from.definition.placement,
+      residency: one.from.definition.residency,
       newRegions: [],
       changes: [],
     }));

@@ -1,6 +1,7 @@
 import { bytesText, countText, durationText, plural } from '@meridian/client/reports/figures';
 import { isSamePlacement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS } from '@meridian/core/cluster/placement/namespace-settings';
+import { isSameResidency, type Residency, residencyText } from '@meridian/core/cluster/placement/residency';
 import type { KeyChanges } from '../../restore/plan/key-changes.ts';
 import type { PlannedNamespace, RestorePlan, SkippedNamespace } from '../../restore/plan/restore-plan.ts';
 import type { SettingChange } from '../../restore/plan/restored-settings.ts';
@@ -14,7 +15,7 @@ import { GAP_TEXTS } from './unrepaired-report.ts';
 
 const SKIP_REASON_TEXTS: Readonly<Record<SkippedNamespace['reason'], string>> = {
   restored: 'skipped, because it has all keys of this restore point already. Its settings stay as they are.',
-  'never-held': 'left out, because it was never backed up to this target. Restore it from a target in its region.',
+  'never-held': 'left out, because this target does not receive it. Restore it from a target in its region.',
   'not-in-backup': 'not in the backup, so it stays as it is.',
 };
 
@@ -87,6 +88,8 @@ function* remarksOn(planned: PlannedNamespace): Generator<string> {
     yield keepsPlacement
       ? `The namespace keeps its current replica placement, ${placementText(placement)}. The backup has ${placementText(backupPlacement)}. To choose another, use --placement.`
       : `The namespace's replica placement was ${placementText(backupPlacement)}, and will be ${placementText(placement)}. To choose another, use --placement.`;
+  if (!isSameResidency(from.definition.residency, planned.residency))
+    yield `Its residency in the backup is ${residencyText(from.definition.residency)}, and will be ${residencyText(planned.residency)}.`;
   if (newRegions.length > 0)
     yield `The namespace's data will be stored in regions that its placement had excluded: ${newRegions.join(', ')}.`;
   if (changes.length > 0) yield `Its settings change: ${settingChangesText(changes)}.`;
@@ -112,6 +115,7 @@ export function settingChangesText(changes: readonly SettingChange[]): string {
 function valueText(setting: SettingChange['setting'], value: unknown): string {
   if (value === null) return 'none';
   if (setting === 'placement') return placementText(value as Placement);
+  if (setting === 'residency') return residencyText(value as Residency);
   if (setting === 'ledger') return durationText((value as { keepSeconds: number }).keepSeconds * 1_000);
   const unit = ALL_SETTINGS.find(({ apiName }) => apiName === setting)?.check?.unit;
   if (unit === 'bytes') return bytesText(value as number);

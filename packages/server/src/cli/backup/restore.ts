@@ -46,6 +46,7 @@ interface RestoreFlags extends ClientFlags, BackupReadFlags, ConfirmFlags {
   readonly plan?: boolean;
   readonly report?: string;
   readonly placement?: Placement;
+  readonly residency?: readonly string[] | false;
 }
 
 /**
@@ -66,6 +67,7 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       cluster: clusterIfReachable,
       observer,
       placement,
+      residency: flags.residency === false ? null : flags.residency,
       withAccess,
     });
     try {

@@ -12,7 +12,11 @@ import { printNotice } from '../output/print.ts';
 import { quoteForShell } from '../output/printable.ts';
 import { flagText } from '../transfer/import-command.ts';
 
-type Flags = ClientFlags & { readonly all?: boolean; readonly placement?: Placement };
+type Flags = ClientFlags & {
+  readonly all?: boolean;
+  readonly placement?: Placement;
+  readonly residency?: readonly string[] | false;
+};
 
 const NOT_BEGUN = 'Nothing was changed.';
 
@@ -50,12 +54,13 @@ export class RestoreInterruptionReporter {
    * time: a relative time, or "the latest", would mean another restore point by the time that command runs.
    */
   onStarted(target: string, atMs: number, namespaces: readonly PlannedNamespace[]): void {
-    const { endpoint, all, placement } = this.#flags;
+    const { endpoint, all, placement, residency } = this.#flags;
     const flags = Object.entries({
       ...this.#flags,
       // The environment variable may have been set for this command only.
       endpoint: endpoint ?? (this.#dependencies.env.MERIDIAN_ENDPOINT || undefined),
       placement: placement && placementText(placement),
+      noResidency: residency === false,
       at: new Date(atMs).toISOString(),
       resume: all,
     }).flatMap(([name, values]) => [values].flat().map((value) => flagText(name, value)));

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import type { ListRange } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, plural } from '@meridian/client/reports/figures';
-import { type ClientFlags, settingsFor, withClient } from '../connection/client.ts';
+import { type ClientFlags, findNamespace, settingsFor, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { ask, type ConfirmFlags, confirm } from '../input/confirm.ts';
@@ -15,6 +15,7 @@ import { formatKey, quoteForShell } from '../output/printable.ts';
 import { printOutcome } from '../output/results.ts';
 import { flagsText } from '../transfer/import-command.ts';
 import { startProgress } from '../transfer/progress.ts';
+import { ensureNodeInResidency } from '../transfer/resident-export.ts';
 import { parseKeepingRawValues } from '../transfer/value-texts.ts';
 import { SavingDeletion } from './saving-deletion.ts';
 import { UndoFile } from './undo-file.ts';
@@ -35,6 +36,7 @@ const WORD_CHARACTER_RANGES = ['0:', 'A[', 'a{', '\u00c0\u{10ffff}'];
 
 export function removeByPrefix(prefix: string, flags: DeletePrefixFlags, dependencies: Dependencies): Promise<void> {
   const remove = async (client: MeridianClient): Promise<void> => {
+    if (flags.save !== undefined) await ensureNodeInResidency(client, flags, dependencies);
     const count = await client.deletePrefix(prefix, { dryRun: true });
     if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);
     const matches = { prefix, count };
@@ -51,8 +53,8 @@ export function removeByPrefix(prefix: string, flags: DeletePrefixFlags, depende
 }
 
 /**
- * Returns the undo file, if one is wanted. A script gets none unasked, because its deletion may be an erasure. The offer
- * comes first, so that nobody who answers "n" in order to cancel deletes the keys without a file.
+ * Returns the undo file, if one is wanted. A script gets none unasked, because its deletion may be an erasure, and nor
+ * does a resident namespace, because this machine may be anywhere. The offer comes first, so that nobody who answers "n" in order to cancel deletes the keys without a file.
  */
 async function confirmDeletion(
   client: MeridianClient,
@@ -65,18 +67,19 @@ async function confirmDeletion(
   let file = flags.save;
   if (stdin.isTTY && stderr.isTTY && !flags.yes && !flags.json) {
     await printLine(stderr, await describeMatches(client, matches));
-    file ??= await offerFile(dependencies);
+    const { namespace } = settingsFor(['namespace'], flags, dependencies);
+    if (file === undefined && !(await findNamespace(client, namespace))?.residency)
+      file = await offerFile(dependencies);
   }
   const question = `Delete ${countText(count)} ${count === 1 ? 'key that begins' : 'keys that begin'} with ${JSON.stringify(prefix)}?`;
   await confirm(question, flags, dependencies, { fields: { keys: count } });
   return file;
 }
 
-/** The default is no, because a deletion with an undo file has no line in the audit log. */
 async function offerFile(dependencies: Dependencies): Promise<string | undefined> {
   const file = `deleted-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.ndjson`;
-  const reply = await ask(`Save a copy in ${file}, so that you can undo the deletion? [y/N] `, dependencies);
-  return /^y(es)?$/i.test(reply) ? file : undefined;
+  const reply = await ask(`Save a copy in ${file}, so that you can undo the deletion? [Y/n] `, dependencies);
+  return /^no?$/i.test(reply) ? undefined : file;
 }
 
 async function describeMatches(client: MeridianClient, { prefix, count }: Matches): Promise<string> {
@@ -103,7 +106,7 @@ async function saveAndRemove(
 ): Promise<void> {
   const file = await UndoFile.create(path);
   const undo = undoCommand(path, flags, dependencies);
-  const deletion = new SavingDeletion(client, file);
+  const deletion = new SavingDeletion(client, settingsFor(['namespace'], flags, dependencies).namespace, file);
   let isInterrupted = false;
   const releaseSignals: () => void = onStopSignals(
     dependencies.signals,

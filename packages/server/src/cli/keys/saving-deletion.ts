@@ -23,13 +23,15 @@ interface Attempt {
 
 export class SavingDeletion {
   readonly #client: MeridianClient;
+  readonly #namespace: string;
   readonly #file: UndoFile;
   deleted = 0;
   /** The keys that still have a value, because others kept writing them. */
   readonly kept = new KeyTally();
 
-  /** `client` must parse responses with `parseKeepingRawValues`. */
-  constructor(client: MeridianClient, file: UndoFile) {
+  /** `client` must use `namespace`, and parse responses with `parseKeepingRawValues`. */
+  constructor(client: MeridianClient, namespace: string, file: UndoFile) {
+    this.#namespace = namespace;
     this.#client = client;
     this.#file = file;
   }
@@ -39,7 +41,16 @@ export class SavingDeletion {
     const range = { prefix, pageSize: PAGE_SIZE, values: true };
     const page = await withRetries(() => this.#client.listPage(range, cursor), sleep);
     let { items } = page;
-    for (let saves = 0; saves < SAVES_MAX && items.length > 0; saves++) items = await this.#saveAndDelete(items);
+    const deletedBefore = this.deleted;
+    const audit = () => this.#client.reportDeletion(this.#namespace, prefix, this.deleted - deletedBefore);
+    try {
+      for (let saves = 0; saves < SAVES_MAX && items.length > 0; saves++) items = await this.#saveAndDelete(items);
+    } catch (error) {
+      // The node that failed the deletion will probably fail this too, and the first error says more.
+      await audit().catch(() => undefined);
+      throw error;
+    }
+    await withRetries(audit, sleep);
     for (const { key } of items) this.kept.add(key);
     return page.cursor;
   }

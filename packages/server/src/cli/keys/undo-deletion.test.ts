@@ -195,6 +195,15 @@ describe('a deletion that ends early', () => {
     expect([(await undo(deletion)).code, (await node.values()).size]).toEqual([0, 1]);
   });
 
+  it('reports its count for the audit log', async () => {
+    const reports: unknown[] = [];
+    await fill(3);
+    node.intercept = (_method, url, body) =>
+      void (url.pathname.endsWith('/deletions') && reports.push(JSON.parse(body)));
+    await remove();
+    expect(reports).toEqual([{ prefix: 't1/', deleted: 3 }]);
+  });
+
   it('deletes nothing if the file exists or cannot be written', async () => {
     await fill(1);
     writeFileSync(join(folder, 'undo.ndjson'), 'earlier');
@@ -226,13 +235,21 @@ describe('the confirmation', () => {
   });
 
   it('offers a file', async () => {
-    const deletion = await answer('t1/', 'y', 'y');
+    const deletion = await answer('t1/', '', 'y');
     expect([deletion.code, (await node.values()).size]).toEqual([0, 1]);
     expect([(await undo(deletion)).code, (await node.values()).size]).toEqual([0, 7]);
   });
 
+  it('offers none for a namespace with a residency', async () => {
+    const { region } = await clientOf().health();
+    await clientOf().putNamespace('resident', { residency: [region] });
+    await clientOf('resident').put('t1/a', 1);
+    const { out, err } = await answer('t1/ --namespace resident', 'y');
+    expect([out, err]).toEqual(['deleted 1 keys\n', expect.not.stringContaining('Save a copy')]);
+  });
+
   it('leaves no file if that is declined, or in a script', async () => {
-    expect((await answer('t1/', '', 'y')).out).toBe('deleted 6 keys\n');
+    expect((await answer('t1/', 'n', 'y')).out).toBe('deleted 6 keys\n');
     expect((await node.run('delete --prefix t10/', { folder, stdin: 'y\n' })).code).toBe(0);
     expect(readdirSync(folder)).toEqual([]);
   });

@@ -27,7 +27,7 @@ export interface FaultTolerance {
   readonly line: string;
   /** Whether the line names a harmful loss, other than the unavoidable one of the cluster's only region. */
   readonly hasAvoidableRisk: boolean;
-  /** What removes the risk. Set only for the cluster's metadata, which has no placement to change. */
+  /** What removes the risk, if a placement in any three regions is not possible. */
   readonly remedy?: string;
 }
 
@@ -46,6 +46,7 @@ const NAMES_MAX = 5;
 export function assessFaultTolerance(
   regions: readonly Region[],
   namespaces: readonly PlacedNamespace[],
+  usableRegions = regions.length,
 ): readonly FaultTolerance[] {
   const [table, domains] = [buildPlacementTable(regions), listFailureDomains(regions)];
   const byModeAndPlacement = Map.groupBy(namespaces, ({ mode, placement, voters }) =>
@@ -59,7 +60,7 @@ export function assessFaultTolerance(
     const harmOf = (domain: FailureDomain): number =>
       Math.max(...replicaSets.map((list) => harmTo(list, domain, mode === 'strong')));
     const critical = criticalDomains(domains, harmOf);
-    const isAvoidable = critical.some(([{ kind }]) => kind !== 'region' || regions.length > 1);
+    const isAvoidable = critical.some(([{ kind }]) => kind !== 'region' || usableRegions > 1);
     return { members, text: describeRisks(critical), isAvoidable };
   });
   return [...Map.groupBy(assessments, ({ text }) => text)].map(([text, groups]) => {
@@ -83,6 +84,20 @@ export function assessCluster(
   const remedy = own?.hasAvoidableRisk ? remedyForMetadata(regions) : undefined;
   if (!own || remedy === undefined) return assessFaultTolerance(regions, [...namespaces, metadata]);
   return [{ ...own, remedy }, ...assessFaultTolerance(regions, namespaces)];
+}
+
+/** The same for namespaces that share a residency. With fewer than three regions in it, only zones can protect them. */
+export function assessResident(
+  regions: readonly Region[],
+  namespaces: readonly PlacedNamespace[],
+  residency: readonly string[],
+): readonly FaultTolerance[] {
+  const allowed = regions.map(({ name }) => name).filter((name) => residency.includes(name));
+  const remedy =
+    allowed.length >= 3
+      ? `Place the namespace in three of ${allowed.join(', ')}, each with fewer than half of its replicas: meridian namespace create NAME --update --placement …`
+      : `Its residency allows only ${allowed.join(' and ')}. Give it replicas in three zones there, and keep a backup there.`;
+  return assessFaultTolerance(regions, namespaces, allowed.length).map((risk) => ({ ...risk, remedy }));
 }
 
 function remedyForMetadata(regions: readonly Region[]): string | undefined {

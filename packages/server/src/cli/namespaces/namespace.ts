@@ -6,6 +6,7 @@ import type { DroppedNamespace, NamespaceInfo, NamespaceSettings } from '@meridi
 import type { MeridianClient } from '@meridian/client/client';
 import { bytesText, durationText, momentText } from '@meridian/client/reports/figures';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
+import { isBackedUpIn, residencyText } from '@meridian/core/cluster/placement/residency';
 import { type ClientFlags, clientOf, endpointOf, findNamespace } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -13,7 +14,8 @@ import { confirm } from '../input/confirm.ts';
 import { placementText } from '../input/placement.ts';
 import { assessFaultTolerance } from '../layout/fault-tolerance.ts';
 import { fetchLatency, latencyLines } from '../layout/latency.ts';
-import { printLine, styles } from '../output/print.ts';
+import { printLine, printNotice, styles } from '../output/print.ts';
+import { quoteForShell } from '../output/printable.ts';
 import { printOutcome, printTableOrJson } from '../output/results.ts';
 import type { Column } from '../output/table.ts';
 import { parseNamespaceSettings } from './setting-flags.ts';
@@ -51,12 +53,31 @@ export async function create(
   const latency = await fetchLatency(layout?.regions ?? [], newlyPlaced, client, flags, dependencies);
   const outcome = latency.length > 0 ? { ...after, latency } : after;
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
+  if (before && settings.residency) await nameOlderBackups(client, before, after, flags, dependencies);
   if (flags.json || !layout) return;
   const notices = [
     ...assessFaultTolerance(layout.regions, [after]).map(({ line }) => `${line}.`),
     ...latency.flatMap((one) => latencyLines(one, styles(dependencies).err)),
   ];
   await printLine(dependencies.stderr, notices.join('\n'));
+}
+
+/** A residency takes nothing out of the backups that exist. */
+async function nameOlderBackups(
+  client: MeridianClient,
+  before: NamespaceInfo,
+  after: NamespaceInfo,
+  flags: ClientFlags,
+  { stderr }: Dependencies,
+): Promise<void> {
+  // The token may lack the permission to see the targets.
+  const { targets = [] } = (await client.backups().catch(() => undefined)) ?? {};
+  const excluded = targets.filter(({ region }) => isBackedUpIn(region, before) && !isBackedUpIn(region, after));
+  for (const { target } of excluded) {
+    const name = quoteForShell(target);
+    const note = `The backup ${target} no longer receives ${after.name}, but keeps its older data until that expires. To erase it now, with all earlier restore points of that target: meridian backup create ${name} && sleep 2 && meridian backup prune ${name} --keep 1s`;
+    await printNotice(stderr, note, flags, { note, olderDataIn: target });
+  }
 }
 
 async function createNew(client: MeridianClient, name: string, settings: NamespaceSettings): Promise<NamespaceInfo> {
@@ -77,7 +98,10 @@ export async function list(flags: ClientFlags & { dropped?: boolean }, dependenc
   const client = clientOf(flags, dependencies);
   if (!flags.dropped) {
     const found = await client.namespaces();
-    return printTableOrJson(found, COLUMNS, found.map(rowOf), flags, dependencies);
+    if (!found.some(({ residency }) => residency))
+      return printTableOrJson(found, COLUMNS, found.map(rowOf), flags, dependencies);
+    const rows = found.map((one) => [...rowOf(one), residencyText(one.residency)]);
+    return printTableOrJson(found, [...COLUMNS, { title: 'RESIDENCY' }], rows, flags, dependencies);
   }
   const dropped = await client.droppedNamespaces();
   if (dropped.length > 0 || flags.json)
@@ -150,6 +174,7 @@ function rowOf({
 
 /** The title and text of each setting that has no column. */
 function detailsOf({
+  residency,
   ledger,
   partitionBy,
   localReads,
@@ -160,6 +185,7 @@ function detailsOf({
   readonly [title: string, text: string | false | undefined]
 > {
   return {
+    residency: ['residency', residency?.join(', ')],
     ledger: ['ledger', durationText((ledger?.keepSeconds ?? 0) * 1_000)],
     partitionBy: ['partitions', partitionBy && `by ${partitionBy}`],
     localReads: ['local reads', localReads && [localReads].flat().join(',')],

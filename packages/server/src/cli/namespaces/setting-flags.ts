@@ -5,14 +5,14 @@ import type { MeridianClient } from '@meridian/client/client';
 import type { ApiName } from '@meridian/core/cluster/placement/namespace-settings';
 import { InvalidArgumentError, Option } from 'commander';
 import { bytes } from '../../config/setting-kinds.ts';
-import { localReadsOf, parsePlacementFlag } from '../input/placement.ts';
+import { localReadsOf, parsePlacementFlag, parseResidencyFlag } from '../input/placement.ts';
 import { parseDurationSeconds } from '../input/ttl.ts';
 
 const SIZE = bytes(1, Number.MAX_SAFE_INTEGER);
 
 interface SettingFlag<Value> {
   readonly option: Option;
-  /** The option that turns a boolean setting off. */
+  /** The option that turns the setting off. */
   readonly opposite?: Option;
   /** Converts the parsed option into the setting's API value, if the two differ. */
   readonly toSetting?: (parsed: never, client: MeridianClient) => Value | Promise<Value>;
@@ -37,6 +37,14 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
       '--placement <REGIONS>',
       'replicas in each region, such as us-east=1,eu-central=2, or all for one in each',
     ).argParser(parsePlacementFlag),
+  },
+  residency: {
+    option: new Option(
+      '--residency <REGIONS>',
+      'the only regions that may store its data, in replicas, backups and caches, such as eu-central,eu-west',
+    ).argParser(parseResidencyFlag),
+    opposite: new Option('--no-residency', 'remove the residency'),
+    toSetting: (regions: readonly string[] | false) => regions || null,
   },
   partitionBy: {
     option: new Option(

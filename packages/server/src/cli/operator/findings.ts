@@ -4,8 +4,9 @@ import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridia
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
+import { isPlacedWithin } from '@meridian/core/cluster/placement/residency';
 import type { FileDigests } from '../../config/file-digests.ts';
-import { assessCluster, assessFaultTolerance, missingZoneWarnings } from '../layout/fault-tolerance.ts';
+import { assessCluster, assessFaultTolerance, assessResident, missingZoneWarnings } from '../layout/fault-tolerance.ts';
 import { estimateLatency, type LatencyEstimate, latencyText, placementAdviceLines } from '../layout/latency.ts';
 import { extractRoundTrips } from '../layout/round-trips.ts';
 import { retiredVoterAdvice } from '../layout/voter-lines.ts';
@@ -351,15 +352,53 @@ function survivalFindings({ agreed, nodes }: Examination): readonly CheckResult[
       ? 'Place the namespace in three regions, each with fewer than half of its replicas: meridian namespace create NAME --update --placement …'
       : 'Use three regions, or three zones in one region and namespaces with --placement REGION=3. Each region or zone should have less than half of the stores.';
   const ofVoters = missingVoterFinding(agreed.layout, nodes);
-  const risks = ofVoters
-    ? assessFaultTolerance(regions, agreed.namespaces)
-    : assessCluster(regions, agreed.namespaces, voters);
+  const byResidency = Map.groupBy(agreed.namespaces, ({ residency }) => residency?.toSorted().join(',') ?? '');
+  const free = byResidency.get('') ?? [];
+  byResidency.delete('');
+  const risks = [
+    ...(ofVoters ? assessFaultTolerance(regions, free) : assessCluster(regions, free, voters)),
+    ...[...byResidency].flatMap(([residency, namespaces]) => assessResident(regions, namespaces, residency.split(','))),
+  ];
   return [
     ...(ofVoters ? [ofVoters] : []),
     ...risks.map(({ line, hasAvoidableRisk, remedy = general }) =>
       hasAvoidableRisk ? advice(line, remedy) : ok(line),
     ),
   ];
+}
+
+/** A namespace that is kept out of some regions may be meant to stay there, which only a residency ensures. */
+function residencyFindings({ agreed }: Examination): readonly CheckResult[] {
+  if (typeof agreed === 'string') return [];
+  const { namespaces, layout } = agreed;
+  const namesWhere = (isWanted: (namespace: NamespaceInfo) => unknown): string =>
+    namesText(
+      namespaces.filter(isWanted).map(({ name }) => name),
+      NAMES_MAX,
+    );
+  const outside = namesWhere(({ placement = 'all', residency }) => !isPlacedWithin(placement, residency));
+  const resident = namesWhere(({ residency }) => residency);
+  const undeclared = namesWhere(
+    ({ placement = 'all', residency }) =>
+      !residency && placement !== 'all' && layout.regions.some(({ name }) => !placement[name]),
+  );
+  const findings: CheckResult[] = [];
+  if (outside)
+    findings.push(
+      wrong(
+        `${outside}: placed outside the residency`,
+        'A change was interrupted. Repeat it, with both --placement and --residency.',
+      ),
+    );
+  else if (resident) findings.push(ok(`${resident}: placed within the residency`));
+  if (undeclared)
+    findings.push(
+      advice(
+        `${undeclared}: placed in only some regions, but backups and moves may take the data elsewhere`,
+        'If it must stay there, say so: meridian namespace create NAME --update --residency REGIONS',
+      ),
+    );
+  return findings;
 }
 
 /** What the metadata would survive is beside the point while voters are missing. */
@@ -422,6 +461,7 @@ const CHECKS = {
   backups: backupFindings,
   zones: zoneFindings,
   survival: survivalFindings,
+  residency: residencyFindings,
   latency: latencyFindings,
   alerts: alertFindings,
 };

@@ -21,6 +21,7 @@ const SECRET_BYTES = 32;
 
 export interface ClusterFlags extends HostFlags {
   readonly backup?: string;
+  readonly backupRegion?: string;
   readonly backupEndpoint?: string;
   readonly backupCredentials?: string;
   readonly alertWebhook?: string;
@@ -44,6 +45,9 @@ export async function newCluster(cluster: string, flags: ClusterFlags, workingDi
   const problem = findBackupPathProblem(flags.backup ?? '');
   // Nodes on this machine are usually started by hand for experiments, without systemd.
   if (problem && !nodes.every(({ host }) => isLoopback(host))) throw new SettingError('--backup', problem);
+  const regions = [...new Set(nodes.map(({ region }) => region))];
+  if (flags.backupRegion !== undefined && !regions.includes(flags.backupRegion))
+    throw new SettingError('--backup-region', `expected one of the cluster's regions: ${regions.join(', ')}`);
   // `identity` is the private age key that decrypts the backups.
   const [token, identity] = [newToken(), await generateX25519Identity()];
   const document = new Document({
@@ -109,18 +113,19 @@ function singleMachineNotice(nodes: readonly NewNode[]): readonly string[] {
 }
 
 function backupSettings(
-  { backup: url, backupEndpoint: endpoint, backupCredentials }: ClusterFlags,
+  { backup: url, backupRegion: region, backupEndpoint: endpoint, backupCredentials }: ClusterFlags,
   publicKey: string,
 ): object | undefined {
   if (url === undefined) {
     if ((endpoint ?? backupCredentials) !== undefined)
       throw new SettingError('--backup', 'required when --backup-endpoint or --backup-credentials is set');
+    if (region !== undefined) throw new SettingError('--backup', 'required when --backup-region is set');
     return undefined;
   }
   const machineRole = url.startsWith('s3://') ? { credentials: 'aws' } : {};
   const credentials =
     backupCredentials === undefined ? machineRole : { credentialsFile: `./${FILE_NAMES.backupCredentials}` };
-  return { targets: [{ name: 'main', url, endpoint, ...credentials, publicKey }] };
+  return { targets: [{ name: 'main', url, region, endpoint, ...credentials, publicKey }] };
 }
 
 /**

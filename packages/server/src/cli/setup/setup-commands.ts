@@ -32,6 +32,10 @@ export function addSetupCommands(root: Command, dependencies: Dependencies): voi
       '--backup <URL>',
       'the target of an encrypted, continuous backup: s3://BUCKET/PREFIX, or a shared directory as file:///PATH',
     )
+    .option(
+      '--backup-region <REGION>',
+      'the region of the cluster in which the target is, for namespaces with a residency',
+    )
     .option('--backup-endpoint <URL>', 'the endpoint of S3-compatible storage (default: Amazon S3)')
     .option(
       '--backup-credentials <FILE>',

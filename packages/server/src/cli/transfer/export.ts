@@ -20,6 +20,7 @@ import { print, printLine, printNotice } from '../output/print.ts';
 import { exportedRow } from './exported-row.ts';
 import { openForWriting } from './open-for-writing.ts';
 import { NO_PROGRESS, startProgress } from './progress.ts';
+import { ensureNodeInResidency } from './resident-export.ts';
 import { parseKeepingRawValues } from './value-texts.ts';
 
 interface ExportFlags extends ClientFlags {
@@ -55,7 +56,7 @@ export async function exportRows(
     { ...flags, receipt: true },
     dependencies,
     async (client, receipts) => {
-      const readPage = pageReader(client, receipts, flags);
+      const readPage = pageReader(client, receipts, flags, await ensureNodeInResidency(client, flags, dependencies));
       const written = await (isFile
         ? toFile(readPage, resolve(dependencies.workingDirectory, file), file, flags, dependencies)
         : writeRows(readPage, dependencies.stdout, flags, dependencies));
@@ -79,7 +80,12 @@ export async function exportRows(
 }
 
 /** Unless the operator has chosen a consistency level, a page that may lack acknowledged writes ends the export. */
-function pageReader(client: MeridianClient, receipts: readonly Receipt[], flags: ExportFlags): ReadPage {
+function pageReader(
+  client: MeridianClient,
+  receipts: readonly Receipt[],
+  flags: ExportFlags,
+  checkRegion: (region: string) => void,
+): ReadPage {
   const range = { ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }), pageSize: PAGE_SIZE, values: true };
   return async (cursor) => {
     const fetchPage = () => client.listPage(range, cursor);
@@ -88,7 +94,9 @@ function pageReader(client: MeridianClient, receipts: readonly Receipt[], flags:
       // Later pages are retried, so that a long export survives a node restart. The first page is not, so
       // that an unresponsive node is reported immediately.
       const page = await (cursor === undefined ? fetchPage() : withRetries(fetchPage, sleep));
-      if (flags.consistency !== undefined || !isStale(receipts.at(-1))) return page;
+      const receipt = receipts.at(-1);
+      if (receipt) checkRegion(receipt.region);
+      if (flags.consistency !== undefined || !isStale(receipt)) return page;
     }
     throw new CommandFailure(EXIT.failed, STALE_NODE);
   };

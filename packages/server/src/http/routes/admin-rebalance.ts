@@ -138,7 +138,7 @@ export function rebalanceRoutes(app: App, http: HttpContext): void {
           ),
           202: jsonResponse('The layout change has started.', Change),
         },
-        ['LAYOUT_CONFLICT', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
+        ['LAYOUT_CONFLICT', 'OUTSIDE_RESIDENCY', 'UPGRADE_NOT_READY', 'QUORUM_UNAVAILABLE', ...WRITE_ERRORS],
       ),
     },
     respond: async (service, requestOptions, request) => {

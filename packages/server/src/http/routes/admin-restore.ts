@@ -133,7 +133,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       body: PrepareBody,
       response: operationResponses({ 201: jsonResponse('Prepared.', Prepared) }, [
-        ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'UPGRADE_NOT_READY'] as const),
+        ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'OUTSIDE_RESIDENCY', 'UPGRADE_NOT_READY'] as const),
         ...WRITE_ERRORS,
       ]),
     },
@@ -158,6 +158,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       body: RestoreBody,
       response: operationResponses({ 200: jsonResponse('The number of keys for each outcome.', Counts) }, [
         'INVALID_KEY',
+        'OUTSIDE_RESIDENCY',
         ...WRITE_ERRORS,
       ]),
     },

@@ -35,6 +35,7 @@ const TAKEN: Readonly<Record<string, readonly string[]>> = {
   sendTestAlert: [],
   createToken: [],
   prepareRestore: [],
+  reportDeletion: [],
 };
 
 /** Each call that writes, with its example from the description of the API. */

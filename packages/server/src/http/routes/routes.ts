@@ -25,6 +25,7 @@ import { putValueRoute } from './kv/put.ts';
 import { transactionRoute } from './kv/transaction.ts';
 import { watchRoute } from './kv/watch.ts';
 import { metricsRoutes } from './metrics.ts';
+import { deletionsRoute } from './namespaces/deletions.ts';
 import { dropRoutes } from './namespaces/drop.ts';
 import { ledgerRoutes } from './namespaces/ledger.ts';
 import { namespaceRoutes } from './namespaces/namespaces.ts';
@@ -51,6 +52,7 @@ export function declareRoutes(app: App, http: HttpContext): void {
   dropRoutes(app, http);
   ledgerRoutes(app, http);
   partitionsRoute(app, http);
+  deletionsRoute(app, http);
   replicationRoutes(app, http);
   healthRoutes(app, http);
   metricsRoutes(app, http);

@@ -4,6 +4,7 @@ import { type NamespaceId, NO_SEQUENCE, plainKeyOf, type RecordKey, recordKey } 
 import { type BackedUpNamespace, withRestoreTarget } from '@meridian/core/cluster/definitions/namespace-changes';
 import { DEFAULT_DEFINITION, namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
+import { allowsRegion, residencyError } from '@meridian/core/cluster/placement/residency';
 import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
 import { type Context, EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
@@ -16,6 +17,7 @@ import { withTtl } from '../kv/ttl.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { ensureValidPlacement, ensureWillHaveReplicas } from '../namespaces/placement-checks.ts';
+import { ensureKeepsResidency, ensurePlacedWithin, ensureResidencyIsObeyed } from '../namespaces/residency-checks.ts';
 import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type {
   RestoreCounts,
@@ -31,7 +33,8 @@ import type { RequestOptions } from '../service/request.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 
-type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'valueCompressor'>;
+type Dependencies = Clocks &
+  Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'self' | 'upgrade' | 'valueCompressor'>;
 
 /** A namespace that was prepared for a restore is removed if the restore does not complete within this time. */
 const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
@@ -89,12 +92,15 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidNameError(name);
     if (settings.placement !== undefined) ensureValidPlacement(settings.placement, this.#context);
+    if (settings.residency) await ensureResidencyIsObeyed(this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       const changed = withRestoreTarget(previousDefinition, settings, inBackup, nowMs, RESTORE_MS_MAX);
       // A definition keeps the hidden namespaces of its name in `kept`. The last one is the namespace just prepared.
-      const { placement } = changed.kept?.at(-1) ?? changed;
+      const { placement, residency } = changed.kept?.at(-1) ?? changed;
+      if (!changed.isDropped) ensureKeepsResidency(name, changed.residency, residency);
+      ensurePlacedWithin(name, placement, residency);
       ensureWillHaveReplicas(placement, this.#context);
       return changed;
     });
@@ -108,9 +114,12 @@ export class Restore implements RestoreService {
     restoreOptions: RestoreWriteOptions,
     options: RequestOptions,
   ): Promise<RestoreCounts> {
-    const { catalog } = this.#context;
+    const { catalog, self } = this.#context;
     const namespace = catalog.byId(into as NamespaceId) ?? catalog.get(into);
     if (!namespace || namespace === 'dropped') throw namespaceNotFound(into, catalog.restorable());
+    const { name, residency } = namespace;
+    if (!allowsRegion(residency, self.region))
+      throw residencyError(name, residency, `a node in ${self.region} cannot restore it. Use a node there.`);
     if (new Set(records.map(({ key }) => key)).size < records.length)
       throw invalidBody(
         'Two records in this restore request have the same key. Nothing was written. Send each key only once.',

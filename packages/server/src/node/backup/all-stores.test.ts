@@ -27,6 +27,9 @@ it.each([
     },
     calls: { call: vi.fn().mockResolvedValue(copiedAt(otherMs)) },
   });
-  const { targets } = await new AllStores(context, [], () => copiedAt(ownMs)).status(stub<RequestOptions>({}));
+  const { targets } = await new AllStores(context, [], {
+    onCall: () => copiedAt(ownMs),
+    regionOf: () => undefined,
+  }).status(stub<RequestOptions>({}));
   expect(targets).toMatchObject([{ target: TARGET, restorableAtMs }]);
 });

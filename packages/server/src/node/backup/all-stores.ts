@@ -1,15 +1,21 @@
+import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
 import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
 import type { BackupDestination, BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupStatus, StoreBackup, TargetBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { namespacesWithoutSchedule } from './backup-checks.ts';
-import { targetCoversPlacement } from './copy-sidecars.ts';
 import { NO_CUT_PROBLEM } from './copy-state.ts';
 import { storesCoverNamespaces } from './enough-stores.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof storesCoverNamespaces>[2];
-type OnCall = (call: BackupCall) => readonly BackupResult[];
+
+/** The backups of this node. */
+interface OwnBackups {
+  /** Like a peer, it returns one result per target. */
+  onCall(call: BackupCall): readonly BackupResult[];
+  regionOf(target: string): string | undefined;
+}
 
 /**
  * Starts a backup of the whole cluster to a *target* (directory or bucket), or reports the status of all backups. Each
@@ -18,17 +24,17 @@ type OnCall = (call: BackupCall) => readonly BackupResult[];
 export class AllStores {
   readonly #context: Dependencies;
   readonly #schedules: readonly BackupSchedule[];
-  /** Handles the call on this node. Like a peer, it returns one result per target. */
-  readonly #callSelf: OnCall;
+  readonly #own: OwnBackups;
 
-  constructor(context: Dependencies, schedules: readonly BackupSchedule[], callSelf: OnCall) {
+  constructor(context: Dependencies, schedules: readonly BackupSchedule[], own: OwnBackups) {
     this.#context = context;
     this.#schedules = schedules;
-    this.#callSelf = callSelf;
+    this.#own = own;
   }
 
-  start({ target, publicKey }: BackupDestination, options: RequestOptions): Promise<BackupStatus> {
-    return this.#callAllNodes([BACKUP, target, publicKey ?? null], options);
+  start({ target, publicKey, region }: BackupDestination, options: RequestOptions): Promise<BackupStatus> {
+    const call = [BACKUP, target, publicKey ?? null] as const;
+    return this.#callAllNodes(region === undefined ? call : [...call, region], options);
   }
 
   async status(options: RequestOptions): Promise<BackupStatus> {
@@ -57,7 +63,7 @@ export class AllStores {
         stores.push({ store, region, node, state, target, startedAtMs, completeAtMs, records, bytes, share, problem });
       }
     };
-    add(self, this.#callSelf(call));
+    add(self, this.#own.onCall(call));
     await Promise.all(
       [...peers.all()].map(async (peer) => {
         const { node, region, storeName } = peer;
@@ -88,9 +94,9 @@ export class AllStores {
     const stores = new Set(all.flatMap(({ node, store }) => (retired.has(node) ? [] : store)));
     const completeAtMsOf = (store: string) =>
       all.find((one) => one.store === store && one.target === target)?.completeAtMs;
-    // A target with a region receives only the namespaces that have replicas in that region.
-    const region = this.#schedules.find(({ name }) => name === target)?.region;
-    const namespaces = catalog.all().filter(({ placement }) => targetCoversPlacement(region, placement));
+    const region = this.#own.regionOf(target);
+    const namespaces = catalog.all().filter((namespace) => isBackedUpIn(region, namespace));
+    const omitted = catalog.all().flatMap((namespace) => (isBackedUpIn(region, namespace) ? [] : namespace.name));
     // 0 or `false` means that there is no restore point: a store has no finished copy, or too few stores responded.
     const atMs =
       storesCoverNamespaces(namespaces, stores, this.#context) &&
@@ -99,6 +105,6 @@ export class AllStores {
     const lacking = atMs
       ? []
       : namespaces.filter((one) => !storesCoverNamespaces([one], backedUpStores, this.#context));
-    return { target, restorableAtMs: atMs || null, lacking: lacking.map(({ name }) => name) };
+    return { target, region, restorableAtMs: atMs || null, lacking: lacking.map(({ name }) => name), omitted };
   }
 }

@@ -1,8 +1,9 @@
+import { replicaCountIn } from '@meridian/core/cluster/placement/placement-table';
+import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
 import { PROBLEM_LENGTH_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
-import { targetCoversPlacement } from './copy-sidecars.ts';
 import type { CopyRun } from './copy-state.ts';
 import type { DueCopies } from './due-copies.ts';
 import { filterStrongNamespaces } from './enough-stores.ts';
@@ -22,7 +23,7 @@ type Dependencies = Pick<NodeContext, 'catalog' | 'clusterClock' | 'self'>;
 
 /** The backup state that the checks read. */
 interface BackupState {
-  /** One per target in the cluster file. A target with a `region` gets only the namespaces with replicas there. */
+  /** One per target in the cluster file. */
   readonly schedules: readonly BackupSchedule[];
   /** The latest *copy* (backup run) of this store to each *target* (directory or bucket), by the target's name. */
   readonly copies: ReadonlyMap<string, CopyRun>;
@@ -112,9 +113,7 @@ export class BackupChecks {
   #affectedNamespacesSuffix({ region }: BackupSchedule, isOnlyCut = false): string {
     const { catalog, self } = this.#context;
     const names = (isOnlyCut ? filterStrongNamespaces(catalog.all()) : catalog.all())
-      .filter(
-        ({ placement }) => targetCoversPlacement(region, placement) && targetCoversPlacement(self.region, placement),
-      )
+      .filter((namespace) => isBackedUpIn(region, namespace) && replicaCountIn(namespace.placement, self.region) > 0)
       .map(({ name }) => name);
     return names.length > 0 ? ` (this affects ${formatNames(names)})` : '';
   }
@@ -152,6 +151,6 @@ export function namespacesWithoutSchedule(
 ): readonly string[] {
   return catalog
     .all()
-    .filter(({ placement }) => !schedules.some(({ region }) => targetCoversPlacement(region, placement)))
+    .filter((namespace) => !schedules.some(({ region }) => isBackedUpIn(region, namespace)))
     .map(({ name }) => name);
 }

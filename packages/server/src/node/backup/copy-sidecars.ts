@@ -1,4 +1,4 @@
-import type { StoreId } from '@meridian/core/base/ids';
+import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import {
   chainDirectoryOf,
@@ -25,18 +25,8 @@ type ChainId = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
  */
 export interface ChainSettings {
   readonly publicKey?: string | undefined;
-  /** The chain has only the namespaces that had replicas in this region. */
+  /** The target's region, which decides the namespaces that it receives (`isBackedUpIn`). */
   readonly region?: string | undefined;
-}
-
-/**
- * Whether a namespace with this placement may be copied to a backup target in `region`. A target without a region takes every namespace.
- */
-export function targetCoversPlacement(
-  region: string | undefined,
-  placement: 'all' | Readonly<Record<string, number>>,
-): boolean {
-  return region === undefined || placement === 'all' || (placement[region] ?? 0) > 0;
 }
 
 const settingsSidecarName = (chain: ChainId): string => `${chainDirectoryOf(chain)}settings.json`;
@@ -71,6 +61,30 @@ const parseIncompleteStoreId = (name: string) => /\/incomplete\.([^/]+)$/.exec(n
 /** The ids of the stores that the sidecars flag as having lost rows. */
 export function findIncompleteStores({ sidecars }: BackupListing): ReadonlySet<StoreId> {
   return new Set([...sidecars].flatMap((name) => parseIncompleteStoreId(name) ?? []));
+}
+
+/**
+ * A store writes this sidecar before the first segment from which it leaves out a row of the namespace. That segment
+ * begins after the sequence `after`, so the chain's earlier restore points are complete. A restore cannot go by the
+ * namespace's definition alone, which may admit it to the target by now.
+ */
+export const omissionSidecarName = (chain: ChainId, id: NamespaceId, after: number): string =>
+  `${chainDirectoryOf(chain)}omits.${after}.${id}`;
+
+/** The namespaces of which a chain lacks rows, if it is read up to this segment. */
+export function findOmittedNamespaces(
+  segment: ChainId & { readonly upTo: number },
+  { sidecars }: BackupListing,
+): readonly NamespaceId[] {
+  return omissionSidecarsOf(segment, sidecars).flatMap((name) => {
+    const [, after, id] = /\/omits\.(\d+)\.([^/]+)$/.exec(name) ?? [];
+    return Number(after) < segment.upTo ? (id as NamespaceId) : [];
+  });
+}
+
+function omissionSidecarsOf(chain: ChainId, sidecars: ReadonlySet<string>): readonly string[] {
+  const prefix = `${chainDirectoryOf(chain)}omits.`;
+  return [...sidecars].filter((name) => name.startsWith(prefix));
 }
 
 /** @throws BackupTargetError */
@@ -108,6 +122,7 @@ export function namesToPrune(listing: BackupListing, fromMs: number): readonly s
     settingsSidecarName(chain),
     corruptionSidecarName(chain),
     forkSidecarName(chain),
+    ...omissionSidecarsOf(chain, sidecars),
     ...incompleteStoreIds.map((id) => incompleteSidecarName(chain, id)),
   ]);
   return [...obsolete.map(({ object }) => object.name), ...theirSidecars.filter((name) => sidecars.has(name))];

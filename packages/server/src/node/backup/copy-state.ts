@@ -21,7 +21,7 @@ export const NO_CUT_PROBLEM = 'too few stores have ended their copies together';
 
 /** The state of the latest copy of this store to one target. */
 export interface CopyRun {
-  /** The target's address and encryption key. */
+  /** The target's address, region and encryption key. */
   readonly place: BackupDestination;
   /** `undefined` for a target that is backed up only on request. */
   readonly schedule: BackupSchedule | undefined;
@@ -73,6 +73,7 @@ export function createCopyRun(
 ): CopyRun {
   // A copy for a cut adds to the previous copy's totals. Any other copy starts counting at 0.
   const { records = 0, bytes = 0 } = (isForCut && previous?.progress) || {};
+  const isSamePlace = place.publicKey === previous?.place.publicKey && place.region === previous?.place.region;
   return {
     place,
     schedule,
@@ -91,8 +92,8 @@ export function createCopyRun(
     checkedAtMs: previous?.checkedAtMs ?? 0,
     uploadedAtMs: previous?.uploadedAtMs ?? 0,
     isTargetFailing: previous?.state === 'failed',
-    lastSegment: place.publicKey === previous?.place.publicKey ? previous?.lastSegment : undefined,
-    openedBackup: place.publicKey === previous?.place.publicKey ? previous?.openedBackup : undefined,
+    lastSegment: isSamePlace ? previous?.lastSegment : undefined,
+    openedBackup: isSamePlace ? previous?.openedBackup : undefined,
     completion: Promise.resolve({}),
   };
 }

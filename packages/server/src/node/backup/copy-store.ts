@@ -17,7 +17,7 @@ import type { Backup, BackupTarget } from '../../ports/backup-target.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
-import { forkSidecarName, writeChainSettings } from './copy-sidecars.ts';
+import { forkSidecarName, omissionSidecarName, writeChainSettings } from './copy-sidecars.ts';
 import type { ChainReadPosition, CutBuffer } from './cut-buffer.ts';
 import {
   type ChainSearch,
@@ -25,6 +25,7 @@ import {
   findChainToContinue,
   hasRemovedUncopiedTombstones,
   isUpToDate,
+  lastExclusionMs,
 } from './find-copy.ts';
 import { hasNoGaps, listBackup } from './listing.ts';
 import { isAheadOfDisk, mayHaveUnrecordedSegments, type OwnSegment, recordSegments } from './own-segments.ts';
@@ -174,8 +175,14 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A new chain is numbered by its start time, but always above the previous chain, in case a clock was wrong. The
   // number must also be above the time of the last *untraced* removal, which dropped values without tombstones. No
-  // incremental backup can record such a removal, so chains with lower numbers are never continued.
-  let copy = Math.max(clusterClock.wallMs(), 1 + (latest?.copy ?? 0), 1 + readUntracedRemovalAtMs(store));
+  // incremental backup can record such a removal, so chains with lower numbers are never continued. Nor are those
+  // from before a residency excluded the target.
+  const lastUnusable = Math.max(
+    latest?.copy ?? 0,
+    readUntracedRemovalAtMs(store),
+    lastExclusionMs(options.region, context),
+  );
+  let copy = Math.max(clusterClock.wallMs(), 1 + lastUnusable);
   while (writerWatch?.wasUsedByRival({ store: store.id, copy })) copy += 1;
   const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
   await writeChainSettings(target, newCopy, options);
@@ -206,7 +213,7 @@ async function addSegments(
 ): Promise<OwnSegment | undefined> {
   const { store, clock } = context;
   const { target } = backup;
-  const { progress, bytesPerSecond, ensureMayContinue, cutBuffer } = options;
+  const { progress, bytesPerSecond, ensureMayContinue, cutBuffer, region } = options;
   const start = { store: id, copy, upTo: before?.upTo ?? NO_SEQUENCE };
   // The chain is sure to have a summary only if its last segment has `isEnd`. Otherwise the next counts as the first.
   const segments = cutBuffer.segments(start, createSegmentReader(context, from, pace, options, !before?.isEnd), pace);
@@ -216,8 +223,13 @@ async function addSegments(
   let isWriting = false;
   let recentSegments = before ? [before] : [];
   let oldestSegment = before;
-  for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut } of segments) {
+  const omitted = new Set(before?.omitted);
+  for await (const { segment, upTo, atMs, isEnd, share, landmarks, cut, omitted: leftOut } of segments) {
     const after = recentSegments.at(-1)?.upTo ?? NO_SEQUENCE;
+    for (const namespace of leftOut.difference(omitted)) {
+      await target.write(omissionSidecarName({ store: id, copy, epoch }, namespace, after), Buffer.from('\n'));
+      omitted.add(namespace);
+    }
     // A segment is named by the sequences that it covers: those above `after`, up to `upTo`. A segment in key order
     // covers no such range. It gets a serial number as its `upTo` (1, 2, 3 and so on), and has `landmarks`: rows from
     // which an interrupted scan can resume.
@@ -225,7 +237,8 @@ async function addSegments(
     // it: a store at sequence 900 has at most 900 rows, and each numbered segment adds at least one.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
-    const name: OwnSegment = { store: id, copy, epoch, beganAt, after, ...range, atMs, isEnd, ...(cut && { cut }) };
+    const chain = { store: id, copy, epoch, beganAt, region, omitted: [...omitted] };
+    const name: OwnSegment = { ...chain, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     // After a crash, the chain may end with the last uploaded segment, the one being uploaded, or this one. The store
     // records all three, so that it can continue after any of them.

@@ -1,11 +1,18 @@
 import { NO_SEQUENCE, type Sequence } from '@meridian/core/base/ids';
+import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
 import { chainDirectoryOf, firstMsOf, type SegmentName, segmentPrefixFor } from '@meridian/core/protocol/backup-names';
 import type { BackupTarget } from '../../ports/backup-target.ts';
 import type { NodeContext } from '../store/context.ts';
 import { readUntracedRemovalAtMs } from '../store/metadata/removed-summaries.ts';
-import { type ChainSettings, corruptionSidecarName, readChainSettings } from './copy-sidecars.ts';
+import {
+  type ChainSettings,
+  corruptionSidecarName,
+  findOmittedNamespaces,
+  readChainSettings,
+} from './copy-sidecars.ts';
 import { type BackupListing, groupByChain, hasNoGaps, listBackup } from './listing.ts';
 import { matchOwnSegment, type OwnSegment } from './own-segments.ts';
+import { belongsInTarget } from './read-segment.ts';
 import type { WriterWatch } from './writer-watch.ts';
 
 /*
@@ -109,7 +116,10 @@ async function findContinuableEnd(
   if (!last || isOld || !isIntact(chain, listing)) return undefined;
   const settings = await readChainSettings(target, last, listing);
   const hasSameSettings = settings.publicKey === publicKey && settings.region === region;
-  return hasSameSettings && canBeContinued(last, context) ? last : undefined;
+  // This includes the sidecars of a segment whose upload failed, because they would apply to the segment in its place.
+  const omitted = findOmittedNamespaces({ ...last, upTo: Number.POSITIVE_INFINITY }, listing);
+  const end = { ...last, region, omitted };
+  return hasSameSettings && canBeContinued(end, context) ? end : undefined;
 }
 
 /** Whether the chain that ends with `last` needs no further segment now. */
@@ -123,10 +133,19 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
   const { store, clusterClock, catalog } = context;
   if (last.store !== store.id || last.upTo > store.sequence) return false;
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
+  // No increment can add the rows that the chain has left out, or take out those that a residency now excludes.
+  if (last.omitted?.some((id) => belongsInTarget(last.region, id, context))) return false;
+  if (lastExclusionMs(last.region, context) >= last.copy) return false;
   // `epoch` is the layout's version. A layout change moves keys between stores, so it requires a new chain. The old
   // chain continues until the change has ended.
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedUncopiedTombstones(last, context);
+}
+
+/** The time of the latest change of a residency that excludes the targets in this region, or 0. */
+export function lastExclusionMs(region: string | undefined, { catalog }: Pick<Dependencies, 'catalog'>): number {
+  const excluded = catalog.retainedNamespaces().filter((namespace) => !isBackedUpIn(region, namespace));
+  return excluded.reduce((latestMs, { residencyChangedAtMs = 0 }) => Math.max(latestMs, residencyChangedAtMs), 0);
 }
 
 /**

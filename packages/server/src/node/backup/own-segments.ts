@@ -1,4 +1,4 @@
-import type { Sequence } from '@meridian/core/base/ids';
+import type { NamespaceId, Sequence } from '@meridian/core/base/ids';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
 import { type Store, StoreFailedError, StoreFullError, type UpdateView } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -34,7 +34,15 @@ export interface ChainResumeState {
   readonly landmarks?: readonly Sequence[] | undefined;
 }
 
-export type OwnSegment = SegmentName & ChainResumeState;
+/** Which namespaces a chain holds. Its sidecars record this. */
+export interface ChainScope {
+  /** The region of the chain's target. */
+  readonly region?: string | undefined;
+  /** The namespaces of which the chain lacks rows. */
+  readonly omitted?: readonly NamespaceId[] | undefined;
+}
+
+export type OwnSegment = SegmentName & ChainResumeState & ChainScope;
 
 /**
  * `copy` is the chain's number. The segment ends at the sequence `upTo`, and was read at `atMs`. `isEnd` says whether

@@ -1,10 +1,10 @@
 // Collects pages of the store's rows into one *segment*: a file that is then uploaded to a backup target.
 
-import { namespaceIdOf, type RecordKey, type Sequence } from '@meridian/core/base/ids';
-import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
+import { type NamespaceId, namespaceIdOf, type Sequence } from '@meridian/core/base/ids';
+import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
+import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
 import type { PageLimits } from '../../ports/store.ts';
 import type { NodeContext } from '../store/context.ts';
-import { targetCoversPlacement } from './copy-sidecars.ts';
 import type { PackPeriods } from './pack-segments.ts';
 import type { PageToCopy } from './pages-to-copy.ts';
 import { SegmentWriter, wasRowInTransaction } from './segment.ts';
@@ -29,7 +29,7 @@ export const SEGMENT_LIMITS: SegmentLimits = {
 const LANDMARKS_MAX = 8;
 
 export interface ReadOptions {
-  /** If set, only the namespaces with replicas in this region are backed up. */
+  /** The target's region, if it is known. */
   readonly region?: string | undefined;
   readonly limits?: SegmentLimits | undefined;
   /** Called for each row of a key that has been in a transaction. */
@@ -45,6 +45,8 @@ export interface ReadOptions {
 export interface ReadSegment extends Omit<PageToCopy, 'rows'> {
   readonly segment: SegmentWriter;
   readonly landmarks: readonly Sequence[];
+  /** The namespaces whose rows were left out. */
+  readonly omitted: ReadonlySet<NamespaceId>;
   /** The id of the cut (a snapshot that is consistent across stores) at which the segment ends, if any. */
   readonly cut?: string | undefined;
 }
@@ -57,12 +59,17 @@ export async function readSegment(
   { region, limits = SEGMENT_LIMITS, ensureMayContinue, onTransacted }: ReadOptions,
 ): Promise<ReadSegment> {
   const pageEnds: Sequence[] = [];
+  const omitted = new Set<NamespaceId>();
   for (let segment: SegmentWriter | undefined; ;) {
     ensureMayContinue();
     const { rows, ...page } = (await pages.next()).value;
     segment ??= new SegmentWriter(page.isEnd ? undefined : limits.segmentBytes + limits.page.bytesMax);
     for (const row of rows) {
-      if (!belongsInTarget(region, row.key, context)) continue;
+      const id = namespaceIdOf(row.key);
+      if (!belongsInTarget(region, id, context)) {
+        omitted.add(id);
+        continue;
+      }
       segment.add(row);
       if (wasRowInTransaction(row.record)) onTransacted();
     }
@@ -72,14 +79,15 @@ export async function readSegment(
     if (page.isEnd && summary) segment.addSummary(summary());
     // Adjacent keys often change together, so the landmarks are spread over the segment.
     const step = Math.ceil(pageEnds.length / LANDMARKS_MAX);
-    return { ...page, segment, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
+    return { ...page, segment, omitted, landmarks: pageEnds.reverse().filter((_sequence, at) => at % step === 0) };
   }
 }
 
-/** Whether the row of `key` belongs in a backup target in `region`. The catalog's definitions belong in every target. */
-function belongsInTarget(region: string | undefined, key: RecordKey, { catalog }: Dependencies): boolean {
-  if (region === undefined || isInCatalog(key)) return true;
-  const namespace = catalog.byId(namespaceIdOf(key));
-  if (!namespace || namespace === 'dropped') return false;
-  return targetCoversPlacement(region, namespace.placement);
+/**
+ * Whether the rows of a namespace belong in a backup target in `region`. The catalog's belong in every target. Those of
+ * an unknown or deleted namespace belong in none, because it may be resident.
+ */
+export function belongsInTarget(region: string | undefined, id: NamespaceId, { catalog }: Dependencies): boolean {
+  const namespace = catalog.byId(id);
+  return namespace && namespace !== 'dropped' ? isBackedUpIn(region, namespace) : id === CATALOG_NAMESPACE;
 }

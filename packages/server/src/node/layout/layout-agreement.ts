@@ -106,8 +106,14 @@ export class LayoutAgreement {
   change<Changed extends LayoutDefinition | undefined>(
     options: RequestOptions,
     change: (currentLayout: LayoutDefinition | undefined) => Changed,
+    afterRead?: () => Promise<void>,
   ): Promise<Changed> {
-    return this.#definitions.change(LAYOUT_DEFINITION_NAME, options, change);
+    return this.#definitions.change(LAYOUT_DEFINITION_NAME, options, change, afterRead);
+  }
+
+  /** Reads the definition of a namespace from a quorum, for a change of the layout that depends on it. */
+  async refreshNamespace(name: string, options: RequestOptions): Promise<void> {
+    await this.#definitions.refresh(name, options);
   }
 
   /** The nodes whose cluster files have other stores than the layout in force. */

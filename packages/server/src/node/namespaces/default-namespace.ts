@@ -3,6 +3,7 @@ import { DEFAULT_DEFINITION, type Definition } from '@meridian/core/cluster/defi
 import { defaultPlacement } from '@meridian/core/cluster/placement/default-placement';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { allowsRegion, type Residency } from '@meridian/core/cluster/placement/residency';
 import { NEW_DEFAULTS_SINCE } from '@meridian/core/protocol/protocol';
 import { Job } from '../runtime/job.ts';
 import { pollUntil } from '../runtime/timing.ts';
@@ -50,11 +51,12 @@ export class DefaultNamespace {
    * The placement for a new namespace that specifies none. It becomes part of the agreed definition, so
    * all nodes place the keys identically. `all` means one replica per region.
    */
-  get placementForNewNamespace(): Placement {
-    if (!this.#usesNewDefaults) return 'all';
+  placementForNewNamespace(residency?: Residency): Placement {
     const { catalog, placement } = this.#context;
-    const regions = catalog.layout.latest?.running?.after ?? placement.layout.regions;
-    return defaultPlacement(regions);
+    const all = catalog.layout.latest?.running?.after ?? placement.layout.regions;
+    const regions = all.filter(({ name }) => allowsRegion(residency, name));
+    const chosen = this.#usesNewDefaults ? defaultPlacement(regions) : 'all';
+    return residency && chosen === 'all' ? Object.fromEntries(regions.map(({ name }) => [name, 1])) : chosen;
   }
 
   /**
@@ -104,7 +106,7 @@ export class DefaultNamespace {
    */
   #definitionForNewCluster(): Definition {
     const generation = this.#context.catalog.hasRegionOfSeveralStores ? 2 : 1;
-    return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placementForNewNamespace };
+    return { ...DEFAULT_DEFINITION, generation, partitionBy: 'tag', placement: this.placementForNewNamespace() };
   }
 
   /** Waits until this node serves requests in `default`. @throws QUORUM_UNAVAILABLE after the timeout */

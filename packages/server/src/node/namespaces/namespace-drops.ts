@@ -30,6 +30,7 @@ import {
   unknownIdError,
 } from './namespace-errors.ts';
 import { ensureWillHaveReplicas } from './placement-checks.ts';
+import { ensureKeepsResidency } from './residency-checks.ts';
 
 type Dependencies = Pick<
   NodeContext,
@@ -171,6 +172,7 @@ export class NamespaceDrops implements DropService {
       if (existing && !existing.isDropped && !replacesLiveNamespace)
         throw nameTakenError(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
       if (!existing || !drop) throw notRestorableError(name);
+      if (!existing.isDropped) ensureKeepsResidency(name, existing.residency, drop.residency);
       // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
       // `withEffectivePlacement` applies any move of the namespace, which only the layout records.
       ensureWillHaveReplicas(

@@ -13,6 +13,8 @@ import {
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { ALL_SETTINGS, checkSettings } from '@meridian/core/cluster/placement/namespace-settings';
+import { isPlacedWithin, isSameResidency, type Residency } from '@meridian/core/cluster/placement/residency';
+import type { BackupSchedule } from '../../ports/backup-target.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
 import type { NamespaceChange, NamespaceService, NonAtomicCount } from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -22,13 +24,28 @@ import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceExistsError, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLocalReadRegionsExist, ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
+import {
+  ensurePlacedWithin,
+  ensureResidencyIsObeyed,
+  ensureResidencyRegionsExist,
+  ensureWillBeBackedUp,
+} from './residency-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
+>;
 
 /** How many definition reads a node starts per turn of the event loop. This many take a few milliseconds. */
 const READS_PER_TURN = 64;
 
-export type MoveNamespace = (namespace: Namespace, placement: Placement, options: RequestOptions) => Promise<void>;
+/** `mayMove` is awaited after each read of the layout, and throws to reject the move. */
+export type MoveNamespace = (
+  namespace: Namespace,
+  placement: Placement,
+  options: RequestOptions,
+  mayMove: () => Promise<void>,
+) => Promise<void>;
 
 /**
  * Finds, creates and changes namespaces. (`NamespaceDrops` drops and restores them.)
@@ -42,6 +59,7 @@ export class Namespaces implements NamespaceService {
   readonly #definitions: DefinitionRegisters;
   readonly #defaultNamespace: DefaultNamespace;
   readonly #move: MoveNamespace;
+  readonly #backupSchedules: readonly BackupSchedule[];
   /** The running lookups of `learnNamespaceOfKey`, by namespace name. Concurrent requests share one lookup. */
   readonly #runningLookups = new Map<string, Promise<void>>();
   /** How often each command has run non-atomically, by namespace and command. See `permitNonAtomic`. */
@@ -53,11 +71,13 @@ export class Namespaces implements NamespaceService {
     definitions: DefinitionRegisters,
     defaultNamespace: DefaultNamespace,
     move: MoveNamespace,
+    backupSchedules: readonly BackupSchedule[] = [],
   ) {
     this.#context = context;
     this.#definitions = definitions;
     this.#defaultNamespace = defaultNamespace;
     this.#move = move;
+    this.#backupSchedules = backupSchedules;
   }
 
   all(): readonly Namespace[] {
@@ -172,9 +192,10 @@ export class Namespaces implements NamespaceService {
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
     this.#check(name, settings);
     if (name === DEFAULT_NAMESPACE) throw namespaceExistsError(name);
+    if (settings.residency) await ensureResidencyIsObeyed(this.#context, options);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExistsError(name);
-      return this.#newDefinition(found, settings);
+      return this.#newDefinition(name, found, settings);
     });
     return this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
   }
@@ -189,34 +210,75 @@ export class Namespaces implements NamespaceService {
     this.#check(name, change);
     // The cluster must agree on the initial definition of `default` before that definition can be changed.
     if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
-    if (change.placement !== undefined) await this.#movePlacement(name, change, options);
+    if (change.residency) await ensureResidencyIsObeyed(this.#context, options);
+    if (change.placement !== undefined || change.residency) await this.#movePlacement(name, change, options);
     let isNew = false;
+    let formerResidency: Residency;
     const definition = await this.#definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
-      if (!former || former.isDropped) return this.#newDefinition(former, change);
-      rejectConflictingChange(catalog.withEffectivePlacement(namespaceFromDefinition(name, former)), change);
-      return withSettings(former, change);
+      if (!former || former.isDropped) return this.#newDefinition(name, former, change);
+      const namespace = catalog.withEffectivePlacement(namespaceFromDefinition(name, former));
+      rejectConflictingChange(namespace, change);
+      this.#checkResidencyChange(namespace, change);
+      formerResidency = former.residency;
+      return this.#withSettings(former, change);
     });
-    return { namespace: catalog.withEffectivePlacement(namespaceFromDefinition(name, definition)), isNew };
+    const namespace = namespaceFromDefinition(name, definition);
+    if (change.residency && !isNew) await this.#excludeConcurrentMove(namespace, formerResidency, options);
+    return { namespace: catalog.withEffectivePlacement(namespace), isNew };
+  }
+
+  #withSettings(former: Definition, change: NamespaceChange): Definition {
+    const definition = withSettings(former, change);
+    if (isSameResidency(former.residency, definition.residency)) return definition;
+    return { ...definition, residencyChangedAtMs: Math.floor(this.#context.clusterClock.wallMs()) };
+  }
+
+  /** Checks the placement and the residency that an existing namespace would have after the change. */
+  #checkResidencyChange(namespace: Namespace, change: NamespaceChange): void {
+    const { placement = namespace.placement, residency = namespace.residency } = change;
+    if (change.placement !== undefined || change.residency) ensurePlacedWithin(namespace.name, placement, residency);
+    if (!isSameResidency(residency, namespace.residency))
+      ensureWillBeBackedUp(namespace.name, residency, this.#backupSchedules);
+  }
+
+  /**
+   * The residency is in the namespace's register and a move in the layout's, so two requests could each pass the check
+   * of the other's setting. Rewriting the layout orders them: a later move has to read the layout again, and then reads
+   * the new residency. If the move was earlier, the residency is taken back.
+   */
+  async #excludeConcurrentMove(namespace: Namespace, former: Residency, options: RequestOptions): Promise<void> {
+    await this.#definitions.change(LAYOUT_DEFINITION_NAME, options, (layout) => layout);
+    const { name, placement, residency } = this.#context.catalog.withEffectivePlacement(namespace);
+    if (isPlacedWithin(placement, residency)) return;
+    await this.#definitions.change(name, options, (found) =>
+      found && isSameResidency(found.residency, residency)
+        ? this.#withSettings(found, { residency: former ?? null })
+        : undefined,
+    );
+    throw concurrentChangeError(name);
   }
 
   #check(name: string, change: NamespaceChange): void {
     if (!isNamespaceName(name)) throw invalidNameError(name);
     if (change.placement !== undefined) ensureValidPlacement(change.placement, this.#context);
     checkSettings(change);
+    if (change.residency) ensureResidencyRegionsExist(change.residency, this.#context);
     if (change.localReads !== undefined && change.localReads !== 'none')
       ensureLocalReadRegionsExist(change.localReads, this.#context);
   }
 
   /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */
-  #newDefinition(dropped: Definition | undefined, settings: NamespaceChange): Definition {
+  #newDefinition(name: string, dropped: Definition | undefined, settings: NamespaceChange): Definition {
     const definition = withSettings(dropped, {
       ...settings,
       // A stored definition without `partitionBy` means `key`. A new namespace defaults to `tag` (Redis hash tags).
       partitionBy: settings.partitionBy === 'key' ? undefined : (settings.partitionBy ?? 'tag'),
-      placement: settings.placement ?? this.#defaultNamespace.placementForNewNamespace,
+      placement: settings.placement ?? this.#defaultNamespace.placementForNewNamespace(settings.residency),
     });
+    ensurePlacedWithin(name, definition.placement, definition.residency);
+    ensureWillBeBackedUp(name, definition.residency, this.#backupSchedules);
     ensureWillHaveReplicas(definition.placement, this.#context);
     return this.#withVersionBase(definition, dropped);
   }
@@ -251,15 +313,18 @@ export class Namespaces implements NamespaceService {
   async #movePlacement(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
     const { catalog } = this.#context;
     const { placement } = change;
-    if (placement === undefined) return;
     // Another node may have moved the namespace while this node was disconnected, so ask a quorum.
     await this.#definitions.refresh(name, options);
     // Moves are recorded in the layout. At epoch 0, this node knows of no move or other online layout change.
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
     const namespace = catalog.get(name);
-    if (!namespace || isSamePlacement(namespace.placement, placement)) return;
+    if (!namespace || placement === undefined || isSamePlacement(namespace.placement, placement)) return;
     rejectFixedSettings(namespace, change);
-    await this.#move(namespace, placement, options);
+    this.#checkResidencyChange(namespace, change);
+    await this.#move(namespace, placement, options, async () => {
+      await this.#definitions.refresh(name, options);
+      this.#checkResidencyChange(catalog.get(name) ?? namespace, change);
+    });
   }
 }
 
@@ -271,10 +336,14 @@ function rejectConflictingChange(namespace: Namespace, change: NamespaceChange):
   const { placement } = change;
   rejectFixedSettings(namespace, change);
   if (placement === undefined || isSamePlacement(placement, namespace.placement)) return;
-  throw new MeridianError(
+  throw concurrentChangeError(namespace.name);
+}
+
+function concurrentChangeError(name: string): MeridianError {
+  return new MeridianError(
     'NAMESPACE_CONFLICT',
     'A concurrent request created the namespace or changed its placement. Check its current placement, and try again if needed.',
-    { namespace: namespace.name },
+    { namespace: name },
   );
 }
 

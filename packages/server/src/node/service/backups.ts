@@ -133,6 +133,9 @@ export interface TargetBackup {
   readonly restorableAtMs: number | null;
   /** The namespaces for which too few stores are known to have a backup in the target. */
   readonly lacking: readonly string[];
+  readonly region?: string | undefined;
+  /** The namespaces that the target does not receive, because of where it is. */
+  readonly omitted: readonly string[];
 }
 
 export interface StoreBackup {

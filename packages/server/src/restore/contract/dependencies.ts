@@ -53,6 +53,8 @@ export interface RestoreCluster {
   regions(): Promise<ReadonlyMap<string, number>>;
   /** The regions that the queried node cannot reach, and the unreachable nodes of the other regions. */
   unreachable(): Promise<readonly string[]>;
+  /** The region of the queried node. */
+  region(): Promise<string>;
   /** The store of the queried node. `bytesFree` is unknown if that store is an external database. */
   store(): Promise<{ readonly name: string; readonly bytesFree: number | undefined }>;
   /** Creates a namespace that no client sees yet, and returns its id. */

@@ -2,6 +2,8 @@
 // into messages.
 
 import type { StoreId, StoreName } from '@meridian/core/base/ids';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
+import type { Residency } from '@meridian/core/cluster/placement/residency';
 import type { RestoreRisk } from './restore-risk.ts';
 
 /** Why a backup cannot be read or restored, with the details. A "copy" is the backup of one store. */
@@ -19,8 +21,26 @@ export type RestoreRejection =
   | { readonly kind: 'in-doubt'; readonly namespace: string; readonly doubts: readonly RestoreRisk[] }
   /** The last changes of roles and tokens may be missing. */
   | { readonly kind: 'access-in-doubt' }
-  /** The backup target receives only namespaces with replicas in this region, and this namespace has none there. */
-  | { readonly kind: 'never-held'; readonly namespace: string; readonly region: string }
+  /** A backup target in this region, or in an unknown one, does not receive the namespace. */
+  | {
+      readonly kind: 'never-held';
+      readonly namespace: string;
+      readonly region: string | undefined;
+      readonly residency: Residency;
+    }
+  /**
+   * The restore would break the namespace's residency: it would get the looser residency `wanted`, a `placement`
+   * outside, or its data through a node in another `region`. `isLive`: the rule is that of the live namespace.
+   */
+  | {
+      readonly kind: 'outside-residency';
+      readonly namespace: string;
+      readonly residency: Residency;
+      readonly by:
+        | { readonly wanted: Residency; readonly isLive: boolean }
+        | { readonly placement: Placement | undefined }
+        | { readonly region: string };
+    }
   | { readonly kind: 'no-such-store'; readonly store: string; readonly found: readonly string[] }
   /** The requested placement needs more replicas in this region than the cluster has stores there. */
   | { readonly kind: 'no-such-placement'; readonly region: string; readonly stores: number }

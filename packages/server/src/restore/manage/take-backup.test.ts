@@ -7,6 +7,7 @@ it('waits for the slowest copy to its target, and for none to another target', a
   let nowMs = 0;
   const status = async () => ({
     missing: [],
+    targets: [],
     stores: [
       { store: 'us', target: 'main', state: 'done' },
       { store: 'eu', target: 'main', state: nowMs < 5_000 ? 'running' : 'done' },

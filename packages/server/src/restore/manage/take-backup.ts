@@ -12,7 +12,12 @@ export interface BackupCluster {
 }
 
 /** Each store's finished or failed backup, and the stores that could not be reached. */
-export type TakenBackup = Pick<BackupStatus, 'stores' | 'missing'>;
+export interface TakenBackup extends Pick<BackupStatus, 'stores' | 'missing'> {
+  /** The namespaces that the target does not receive. */
+  readonly omitted: readonly string[];
+  /** Those of them that no other target receives either, as far as the cluster knows. */
+  readonly unprotected: readonly string[];
+}
 
 /** Backs up all stores to the target, and waits until all have finished. The nodes do the work, in `node/backup/`. */
 export async function takeBackup(
@@ -36,7 +41,8 @@ export async function takeBackup(
         ({ store }) => !askedStores.has(store) || !storesWithThisBackup.has(store),
       );
       if (mustAskAgain) status = await withRetries(() => cluster.start(), pause);
-      else if (stores.every(({ state }) => state !== 'running')) return { stores, missing: status.missing };
+      else if (stores.every(({ state }) => state !== 'running'))
+        return { stores, missing: status.missing, ...omissionsOf(target, status) };
       // Each store's `share` is the fraction of its backup that is done. Progress is reported in thousandths.
       const share = stores.reduce((sum, store) => sum + store.share, 0) / Math.max(1, stores.length);
       const records = stores.reduce((sum, store) => sum + store.records, 0);
@@ -45,4 +51,14 @@ export async function takeBackup(
   } finally {
     progress.stop();
   }
+}
+
+function omissionsOf(
+  target: string,
+  { targets, uncovered }: BackupStatus,
+): Pick<TakenBackup, 'omitted' | 'unprotected'> {
+  const omitted = targets.find((one) => one.target === target)?.omitted ?? [];
+  const isUnprotected = (name: string): boolean =>
+    uncovered.includes(name) && targets.every((one) => !one.restorableAtMs || one.omitted?.includes(name));
+  return { omitted, unprotected: omitted.filter(isUnprotected) };
 }

@@ -7,6 +7,7 @@
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
+import { isPlacedWithin, type Residency } from '@meridian/core/cluster/placement/residency';
 import {
   IDEMPOTENCY_RECORD_PREFIX,
   OVERFLOW_RECORD_PREFIX,
@@ -18,6 +19,7 @@ import { type BackupContents, type BackupSource, ensureRestorePointExists, readB
 import { lockWarnings, unreachableWarnings } from './consequences.ts';
 import { checkAlreadyRestored, findOccupiedNamespaces, type OccupiedPolicy } from './occupied-namespaces.ts';
 import type { PlanContext, PlannedNamespace, RestorePlan, SkippedNamespace, WantedRestore } from './restore-plan.ts';
+import { planResidency } from './restored-residency.ts';
 import {
   fitPlacementToCluster,
   newRegions,
@@ -73,6 +75,7 @@ export async function planRestore(
     for (const from of chosen) {
       await warnOfPartialTransactions(wanted, from, rows, context);
       const hasEveryKey = await read.checkNamespace(from);
+      const residency = await planResidency(from, wanted, context);
       if (wanted.kind === 'keys' && atMs !== undefined)
         uncertainty = await advanceToWantedTime({ ...source, atMs }, read, from, wants, observer);
       const into = wanted.kind === 'copy' ? wanted.as : from.name;
@@ -81,7 +84,8 @@ export async function planRestore(
         into,
         hasEveryKey,
         ...(await rows.sizeOf(from, source.nowMs)),
-        ...(await planPlacement(from, wanted, regions, context)),
+        residency,
+        ...(await planPlacement(from, residency, wanted, regions, context)),
         replacesKeys: occupied.has(from.name),
         // Whether the destination is known to have no keys. `settingsOf` is `undefined` if it does not exist.
         isIntoEmpty:
@@ -130,11 +134,12 @@ async function ensureDestination(wanted: WantedRestore, cluster: RestoreCluster)
  * 1. `asked`: the placement that the operator has specified.
  * 2. `kept`: the placement of the live namespace. It beats the backup's even for a restore under a new name, because
  *    the data may have been moved out of a region for legal reasons since the backup.
- * 3. `fitted`: the backup's placement, reduced to the stores that this cluster has.
+ * 3. `fitted`: the backup's placement, reduced to the stores that this cluster has within the residency.
  * Also lists the regions that newly receive the data, and the settings of the live namespace that change.
  */
 async function planPlacement(
   from: BackupNamespace,
+  residency: Residency,
   wanted: WantedRestore,
   regions: StoreCountByRegion | undefined,
   { cluster, placement: asked }: PlanContext,
@@ -143,7 +148,7 @@ async function planPlacement(
   if (!cluster || !regions)
     return { placement: asked ?? backupPlacement, newRegions: [], keepsPlacement: false, changes: [] };
   const live = await cluster.settingsOf(from.name);
-  const fitted = fitPlacementToCluster(backupPlacement, regions);
+  const fitted = fitPlacementToCluster(backupPlacement, regions, residency);
   const livePlacement = live?.placement;
   // An exception to `kept`: even a new cluster has the namespace `default`, with a placement that nobody chose for this
   // data. So a full restore gives it the backup's placement, unless that would add a region to the live one.
@@ -153,6 +158,8 @@ async function planPlacement(
       ? undefined
       : livePlacement;
   const placement = asked ?? kept ?? fitted;
+  if (!isPlacedWithin(placement, residency))
+    throw new RestoreRejected({ kind: 'outside-residency', namespace: from.name, residency, by: { placement } });
   return {
     placement,
     newRegions: newRegions(
@@ -161,7 +168,10 @@ async function planPlacement(
       regions,
     ),
     keepsPlacement: placement === kept && !asked,
-    changes: live && wanted.kind !== 'copy' ? settingChanges(live, restoredSettings(from, placement, regions)) : [],
+    changes:
+      live && wanted.kind !== 'copy'
+        ? settingChanges(live, restoredSettings({ from, placement, residency }, regions))
+        : [],
   };
 }
 
@@ -207,7 +217,6 @@ async function chooseNamespacesForFullRestore(
   const all = await rows.namespaces();
   const [chosen, skipped]: [BackupNamespace[], SkippedNamespace[]] = [[], []];
   for (const from of all) {
-    // A backup target that is restricted to one region has no data of namespaces outside that region.
     if (!isCoveredByTarget(from)) {
       skipped.push({ namespace: from.name, reason: 'never-held' });
       continue;

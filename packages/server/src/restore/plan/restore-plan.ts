@@ -3,6 +3,7 @@
 
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
+import type { Residency } from '@meridian/core/cluster/placement/residency';
 import type { Observer, RestoreCluster } from '../contract/dependencies.ts';
 import type { BackupNamespace, MergedRows, NamespaceSize } from '../merge/merged-rows.ts';
 import type { OccupiedPolicy } from './occupied-namespaces.ts';
@@ -33,6 +34,7 @@ export interface PlannedNamespace extends NamespaceSize {
    * keys into a live namespace changes no placement.
    */
   readonly placement: Placement;
+  readonly residency: Residency;
   /** The regions that will receive its data, although its placement had excluded them. */
   readonly newRegions: readonly string[];
   /** Whether the placement is that of the live namespace. */
@@ -48,7 +50,7 @@ export interface PlannedNamespace extends NamespaceSize {
 /** A namespace that a full restore does not write. */
 export interface SkippedNamespace {
   readonly namespace: string;
-  /** `restored`: an earlier attempt restored it. `never-held`: the backup target covers only another region's data. */
+  /** `restored`: an earlier attempt restored it. `never-held`: the backup target does not receive it, because of where it is. */
   readonly reason: 'restored' | 'never-held' | 'not-in-backup';
   /** How many keys a restored namespace has besides the backup's. They are kept. */
   readonly otherKeys?: number;
@@ -82,6 +84,8 @@ export interface PlanContext {
   readonly observer: Observer;
   /** Replaces the placement of each namespace that is restored. */
   readonly placement?: Placement | undefined;
+  /** Replaces the residency in the backup. `null` removes it. */
+  readonly residency?: Residency;
   /** Whether roles and tokens are restored too. */
   readonly withAccess?: boolean | undefined;
 }

@@ -21,7 +21,7 @@ it.each<[Placement, Placement, string[]]>([
 
 it.each([true, false, undefined])('restores atomicOnly: %s', (atomicOnly) => {
   const inBackup = { definition: { ...DEFAULT_DEFINITION, atomicOnly } } as BackupNamespace;
-  expect(restoredSettings(inBackup, 'all', REGIONS).atomicOnly).toBe(atomicOnly);
+  expect(restoredSettings({ from: inBackup, placement: 'all' }, REGIONS).atomicOnly).toBe(atomicOnly);
 });
 
 it.each([
@@ -45,7 +45,7 @@ it.each([
   [{ mode: 'strong', localReads: ['mars'] }, { localReads: 'none' }],
 ])('restores the settings %j', (had: object, restored) => {
   const namespace = { name: 'shop', id: namespaceIdFor('shop', 1), definition: { ...DEFAULT_DEFINITION, ...had } };
-  expect(restoredSettings(namespace, { eu: 1 }, new Map([['eu', 1]]))).toMatchObject({
+  expect(restoredSettings({ from: namespace, placement: { eu: 1 } }, new Map([['eu', 1]]))).toMatchObject({
     ...restored,
     placement: { eu: 1 },
   });

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { NamespaceSettings } from '@meridian/client/api/types';
 import { isSamePlacement, type Placement } from '@meridian/core/cluster/placement/layout';
 import { ALL_SETTINGS, API_DEFAULTS, type ApiName, toApi } from '@meridian/core/cluster/placement/namespace-settings';
+import { allowsRegion, type Residency } from '@meridian/core/cluster/placement/residency';
 import type { RestoredSettings } from '../contract/dependencies.ts';
 import type { BackupNamespace } from '../merge/merged-rows.ts';
 
@@ -43,15 +44,20 @@ export function settingChanges(liveSettings: NamespaceSettings, restored: Namesp
 }
 
 /**
- * Reduces a placement to the replicas for which the cluster has stores. If none remain, the result is one replica per
- * region.
+ * Reduces a placement to the replicas for which the cluster has stores within the residency. If none remain, the result
+ * is one replica in each region that it allows.
  */
-export function fitPlacementToCluster(placement: Placement, regions: StoreCountByRegion): Placement {
-  if (placement === 'all') return placement;
-  const fittedEntries = Object.entries(placement)
-    .filter(([region]) => regions.has(region))
+export function fitPlacementToCluster(
+  placement: Placement,
+  regions: StoreCountByRegion,
+  residency?: Residency,
+): Placement {
+  const allowed = [...regions.keys()].filter((region) => allowsRegion(residency, region));
+  const fittedEntries = (placement === 'all' ? [] : Object.entries(placement))
+    .filter(([region]) => allowed.includes(region))
     .map(([region, replicas]) => [region, Math.min(replicas, regions.get(region) ?? 0)] as const);
-  return fittedEntries.some(([, replicas]) => replicas > 0) ? Object.fromEntries(fittedEntries) : 'all';
+  if (fittedEntries.some(([, replicas]) => replicas > 0)) return Object.fromEntries(fittedEntries);
+  return residency ? Object.fromEntries(allowed.map((region) => [region, 1])) : 'all';
 }
 
 /** The regions that the placement `after` includes, and that `before` excluded. */
@@ -61,11 +67,14 @@ export function newRegions(before: Placement, after: Placement, regions: StoreCo
 }
 
 /**
- * The settings that a namespace had, with this placement. Regions that the cluster lacks are removed from `localReads`.
+ * The settings that a namespace had, with this placement and residency. Regions that the cluster lacks are removed from `localReads`.
  */
 export function restoredSettings(
-  { definition }: BackupNamespace,
-  placement: Placement,
+  {
+    from: { definition },
+    placement,
+    residency,
+  }: { readonly from: BackupNamespace; readonly placement: Placement; readonly residency?: Residency },
   regions: StoreCountByRegion,
 ): RestoredSettings {
   const { mode, quotaBytes = null, localReads = [] } = definition;
@@ -74,6 +83,7 @@ export function restoredSettings(
   const settings = toApi({
     ...definition,
     placement,
+    residency: residency ?? undefined,
     quotaBytes,
     localReads: mode === 'strong' ? localReadRegions : undefined,
   });

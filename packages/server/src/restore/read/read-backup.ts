@@ -1,7 +1,8 @@
 import { type NamespaceId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import { areMajorityOfVoters, findRetirement } from '@meridian/core/cluster/definitions/layout-definition';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { findIncompleteStores, readChainSettings, targetCoversPlacement } from '../../node/backup/copy-sidecars.ts';
+import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
+import { findIncompleteStores, findOmittedNamespaces, readChainSettings } from '../../node/backup/copy-sidecars.ts';
 import type { BackupListing, Segment } from '../../node/backup/listing.ts';
 import type { Backup } from '../../ports/backup-target.ts';
 import type { DataLossCaveat, Observer, Warning } from '../contract/dependencies.ts';
@@ -97,8 +98,7 @@ export interface BackupContents {
   /** @throws RestoreRejected if the backup has no such namespace at the restore point */
   readonly findNamespace: (name: string) => Promise<BackupNamespace>;
   /**
-   * Whether the target was meant to receive this namespace. A target restricted to a region receives only some
-   * namespaces.
+   * Whether the target was meant to receive this namespace. That depends on where the target is.
    */
   readonly isCoveredByTarget: (namespace: BackupNamespace) => boolean;
   /**
@@ -354,24 +354,27 @@ async function attachChecks(
     (storesWithoutCompleteCopy.length > 0 && storesWithoutCompleteCopy.every((store) => withoutStores.includes(store)));
   const firstSegments = rows.storePoints.flatMap(({ segments }) => segments.slice(0, 1));
   const settings = await Promise.all(firstSegments.map((first) => readChainSettings(backup.target, first, listing)));
-  // Set if the target is restricted to the namespaces of one region.
   const region = settings.find((one) => one.region !== undefined)?.region;
-  const isCoveredByTarget = ({ definition }: BackupNamespace): boolean =>
-    targetCoversPlacement(region, definition.placement);
+  const isCoveredByTarget = ({ definition }: BackupNamespace): boolean => isBackedUpIn(region, definition);
+  // After a namespace is admitted to the target, each store needs a new full copy.
+  const storesOmitting = (id: NamespaceId): readonly StoreName[] => {
+    const points = [...rows.storePoints, ...rows.rowsForNamespace(id).storePoints];
+    const omits = (last: Segment): boolean => findOmittedNamespaces(last, listing).includes(id);
+    return [...new Set(points.flatMap(({ store, segments }) => (segments.slice(-1).some(omits) ? store : [])))];
+  };
   const rejectionWithCandidates = (rejection: RestoreRejection, doubts: readonly RestoreRisk[] = []): RestoreRejected =>
     new RestoreRejected(
       rejection,
-      proposeRestorePoints(
-        rows,
-        doubts,
-        listing.segments,
-        rejection.kind === 'not-copied' ? storesWithoutCompleteCopy : [],
-      ),
+      proposeRestorePoints(rows, doubts, listing.segments, rejection.kind === 'not-copied' ? rejection.stores : []),
     );
   const checkNamespace = async (from: BackupNamespace): Promise<boolean> => {
     const { id, name: namespace } = from;
-    if (!isCoveredByTarget(from)) throw new RestoreRejected({ kind: 'never-held', namespace, region: String(region) });
-    const hasEveryKey = await rows.hasEveryKey(id);
+    if (!isCoveredByTarget(from))
+      throw new RestoreRejected({ kind: 'never-held', namespace, region, residency: from.definition.residency });
+    const omitting = storesOmitting(id);
+    if (omitting.length > 0 && !allowsMissing)
+      throw rejectionWithCandidates({ kind: 'not-copied', stores: omitting, namespace });
+    const hasEveryKey = omitting.length === 0 && (await rows.hasEveryKey(id));
     if (!hasEveryKey && !acceptsMissingKeys) {
       const [store] = rows.storesWithCorruptCopy;
       throw rejectionWithCandidates(

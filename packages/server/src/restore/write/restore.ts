@@ -72,7 +72,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     if (wanted.kind === 'keys') {
       counts = await fill(into, planned, plan, { replace: wanted.replace }, context);
     } else {
-      const settings = restoredSettings(planned.from, planned.placement, regions);
+      const settings = restoredSettings(planned, regions);
       const id = await retrying(time, () => cluster.prepareNamespace(into, settings));
       counts = await fill(id, planned, plan, { replace: true }, context).catch((error: unknown) => {
         throw new RestoreInterrupted(into, error);

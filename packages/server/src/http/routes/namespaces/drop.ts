@@ -90,6 +90,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
       headers: OptionsHeaders,
       body: RestoreBody,
       response: operationResponses({ 200: jsonResponse('Restored.', NamespaceJson) }, [
+        'OUTSIDE_RESIDENCY',
         'NAMESPACE_CONFLICT',
         ...WRITE_ERRORS,
       ]),

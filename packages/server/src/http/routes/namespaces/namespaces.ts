@@ -99,6 +99,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
         { 200: jsonResponse('Changed.', NamespaceJson), 201: jsonResponse('Created.', NamespaceJson) },
         [
           ...(['INVALID_NAMESPACE', 'NAMESPACE_CONFLICT', 'LAYOUT_CONFLICT', 'UPGRADE_NOT_READY'] as const),
+          'OUTSIDE_RESIDENCY',
           'CONDITION_FAILED',
           ...WRITE_ERRORS,
         ],

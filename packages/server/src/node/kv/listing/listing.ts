@@ -213,6 +213,11 @@ export class Listing implements ListingService {
     return { deleted: deleteResults.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
   }
 
+  /** The access guard writes the audit log, from the result. */
+  async reportDeletion(_namespace: string, _prefix: string, deleted: number): Promise<number> {
+    return deleted;
+  }
+
   #createProgress(
     namespace: Namespace,
     range: KeyRange,

@@ -15,6 +15,7 @@ import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { findNewStoreProblems } from '@meridian/core/cluster/placement/plan/new-stores-check';
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { findRegionProblem, findStoreHistoryProblems } from '@meridian/core/cluster/placement/plan/ring-history-check';
+import { isPlacedWithin, residencyError } from '@meridian/core/cluster/placement/residency';
 import { Job, type PassResult } from '../../runtime/job.ts';
 import type { VotingOption } from '../../service/layout.ts';
 import type { RequestOptions } from '../../service/request.ts';
@@ -101,17 +102,18 @@ export class LayoutChanges {
 
   /**
    * Starts to move the keys of a namespace to the replicas of another placement. Does nothing if the
-   * namespace already has that placement.
+   * namespace already has that placement. `mayMove` is awaited after each read of the layout, and throws to reject the move.
    * @throws LAYOUT_CONFLICT if the layout is changing; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async move(
     { id, placement: definedPlacement }: Namespace,
     placement: Placement,
     options: RequestOptions,
+    mayMove?: () => Promise<void>,
   ): Promise<void> {
     const agreed = await this.#agreement.ensureAgreedLayout(options);
     this.#ensureReady();
-    await this.#agreement.change(options, (currentLayout = agreed) => {
+    const start = (currentLayout: LayoutDefinition = agreed): LayoutDefinition | undefined => {
       const { running } = currentLayout;
       if ((running?.phase ?? 'stable') !== 'stable')
         throw new MeridianError('LAYOUT_CONFLICT', 'The layout is changing. Try again when that is done.');
@@ -120,7 +122,8 @@ export class LayoutChanges {
       const regions = running?.after ?? this.#context.placement.layout.regions;
       const details = { moved: { [id]: placement }, isRemoved: this.#isNamespaceDropped };
       return this.#ensureReplicas(withChangeStarted(currentLayout, regions, regions, details));
-    });
+    };
+    await this.#agreement.change(options, start, mayMove);
   }
 
   readonly #isNamespaceDropped = (id: NamespaceId): boolean => this.#context.catalog.byId(id) === 'dropped';
@@ -156,7 +159,7 @@ export class LayoutChanges {
    * @throws LAYOUT_CONFLICT if it is too late to cancel; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async pauseResumeOrCancel(action: 'pause' | 'resume' | 'cancel', options: RequestOptions): Promise<void> {
-    await this.#agreement.change(options, (currentLayout) => {
+    const steer = (currentLayout: LayoutDefinition | undefined): LayoutDefinition | undefined => {
       if (!currentLayout) return undefined;
       if (action !== 'cancel') return withPause(currentLayout, action === 'pause');
       if (currentLayout.running?.phase === 'cleaning' && !currentLayout.running.isCancelled)
@@ -165,8 +168,25 @@ export class LayoutChanges {
           'The layout change is almost done and can no longer be cancelled: the old replicas are already deleting their data. To go back, apply the old layout as a new change.',
         );
       this.#rejectCancelThatLosesData(currentLayout);
+      this.#rejectCancelThatLeavesResidency();
       return withChangeCancelled(currentLayout);
-    });
+    };
+    const readMoving = async (): Promise<void> => {
+      for (const { name } of this.#movingNamespaces()) await this.#agreement.refreshNamespace(name, options);
+    };
+    await this.#agreement.change(options, steer, action === 'cancel' ? readMoving : undefined);
+  }
+
+  /** The namespaces that a cancellation would move back. */
+  #movingNamespaces(): readonly Namespace[] {
+    const { catalog } = this.#context;
+    return catalog.layout.latest?.running?.isCancelled ? [] : catalog.all().filter(({ movingFrom }) => movingFrom);
+  }
+
+  #rejectCancelThatLeavesResidency(): void {
+    for (const { name, movingFrom = 'all', residency } of this.#movingNamespaces())
+      if (!isPlacedWithin(movingFrom, residency))
+        throw residencyError(name, residency, 'its move cannot be cancelled. Let it finish, or change the residency.');
   }
 
   /**

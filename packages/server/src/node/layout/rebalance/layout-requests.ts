@@ -144,10 +144,15 @@ export class LayoutRequests implements LayoutService {
    * Starts to move a namespace to the replicas of another placement, while requests are served.
    * @throws LAYOUT_CONFLICT
    */
-  async move(namespace: Namespace, placement: Placement, options: RequestOptions): Promise<void> {
+  async move(
+    namespace: Namespace,
+    placement: Placement,
+    options: RequestOptions,
+    mayMove?: () => Promise<void>,
+  ): Promise<void> {
     this.#rejectAfterLoss();
     await this.#waitForPreviousChange();
-    await this.#changes.move(namespace, placement, options);
+    await this.#changes.move(namespace, placement, options, mayMove);
   }
 
   /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be rejected. */

@@ -23,6 +23,7 @@ import {
   majorityQuorum,
   type Quorum,
 } from '@meridian/core/cluster/placement/quorum';
+import { allowsRegion } from '@meridian/core/cluster/placement/residency';
 import { votersOf } from '@meridian/core/cluster/placement/voters';
 import type { Hashes } from '../../../ports/hash.ts';
 import type { KeySpan } from '../../../ports/store.ts';
@@ -281,6 +282,12 @@ export class Catalog extends KnownDefinitions {
     if (id === CATALOG_NAMESPACE) return true;
     const namespace = this.byId(id);
     return namespace !== undefined && namespace !== 'dropped' && replicasPerRegion(namespace, region) > 0;
+  }
+
+  /** Whether the residency of the key's namespace is known to allow this region. */
+  mayStoreIn(key: RecordKey, region: string): boolean {
+    const namespace = this.byId(namespaceIdOf(key));
+    return namespace !== undefined && namespace !== 'dropped' && allowsRegion(namespace.residency, region);
   }
 
   /** Whether the store receives the writes of a key. */
