@@ -262,6 +262,15 @@ describe('the log', () => {
     expect(JSON.stringify(lines(closed))).not.toContain('s3cret');
   });
 
+  it('has a line for a deletion that a client reports, without the prefix', async () => {
+    await closed.call('POST', '/namespaces/default/deletions', {
+      headers: { ...as('mrd_shop'), 'content-type': 'application/json' },
+      payload: '{"prefix":"s3cret","deleted":7}',
+    });
+    expect(lines(closed)).toMatchObject([{ client: 'token shop', target: 'default', deleted: 7, outcome: 'done' }]);
+    expect(JSON.stringify(lines(closed))).not.toContain('s3cret');
+  });
+
   it('says in mode "log" what would be rejected, and everything is allowed', async () => {
     for (const headers of [{}, as('wrong'), as('mrd_shop')]) {
       expect((await logOnly.call('PUT', '/namespaces/shop', { headers })).statusCode).toBeLessThan(300);
