@@ -127,6 +127,11 @@ it.each([
   expect([code, err]).toEqual([expect.toSatisfy((exitCode) => exitCode !== 0), expect.stringContaining(reason)]);
 });
 
+it('rejects another region for the location of a target, however it is spelled', async () => {
+  for (const url of [`${urlOf('us')}/`, `${urlOf('unknown')}/below`])
+    expect((await at('eu-1', `backup create ${url} --region eu`)).err).toContain('belongs to the target');
+});
+
 it('exports at home, drills anywhere, and advises no other region', async () => {
   expect((await must('eu-1', 'export --namespace eventual')).out).toContain(MARK);
   expect(await runMeridian(['backup', 'drill', 'eu'], { folder: cluster.directory })).toMatchObject({ code: 0 });
@@ -164,8 +169,10 @@ it('moves an existing namespace home, and names the backups that keep its older 
   await must('eu-1', 'namespace create late');
   await cluster.client('us-1', { namespace: 'late' }).put('older-key', 1);
   await must('eu-1', 'backup create us');
+  await must('eu-1', 'backup restore us --namespace late --yes');
   const { err } = await must('eu-1', 'namespace create late --update --residency eu --placement eu=1');
   expect(err).toContain('The backup us no longer receives late');
+  expect(err).toContain('--purge --id late.1');
   await untilMoved();
   await must('eu-1', 'backup create us');
   await sleep(2_500);

@@ -59,10 +59,12 @@ export function createBackupTargetOpener({
     if (!found && !/[:/]/.test(target)) throw unknownTargetError(target, backupTargets);
     const { url, ...options } = found ?? { url: target };
     const publicKey = wanted.publicKey ?? found?.publicKey;
-    const { ensureAllowed, openBackupTarget } = await import('../adapters/backup/open-target.ts');
+    const { ensureAllowed, isAtOrBelow, openBackupTarget } = await import('../adapters/backup/open-target.ts');
     const { CodedBackup } = await import('../adapters/backup/coded-backup.ts');
     // A URL that is not a named target of the cluster file is checked against its allowed locations (`backupPlaces`).
     await ensureAllowed(url, { stores, places: found ? undefined : backupPlaces });
+    for (const known of found || wanted.region === undefined ? [] : backupTargets)
+      if (known.region !== wanted.region && (await isAtOrBelow(url, known.url))) throw otherRegionError(known);
     const location = await openBackupTarget(url, options);
     // The marker is the same in all formats, so it states the first. With a number above its own, a node of the
     // previous release could not add to the backup.
@@ -286,4 +288,12 @@ async function readMarker(location: BackupTarget, target: string): Promise<Marke
       `${target} was written by a newer version of Meridian. Upgrade Meridian to use this backup.`,
     );
   return marker;
+}
+
+function otherRegionError({ name, region }: ClusterFile['backupTargets'][number]): BackupTargetError {
+  const where = region === undefined ? 'no region' : `the region ${region}`;
+  return new BackupTargetError(
+    'INVALID',
+    `This location belongs to the target ${name}, to which the cluster file gives ${where}. Choose another location, or correct its "region" there.`,
+  );
 }

@@ -70,6 +70,11 @@ export async function ensureAllowed(url: string, { stores, places }: BackupLocat
   if (await isInAny(location, stores)) throw new BackupTargetError('INVALID', IN_STORE);
 }
 
+/** Whether `url` is at or below `outer`, however the two are spelled. */
+export function isAtOrBelow(url: string, outer: string): Promise<boolean> {
+  return isInAny(parseLocation(url), [outer]);
+}
+
 /** Whether a location is at or below one of these URLs or paths. */
 async function isInAny(location: BackupLocation, urls: readonly string[]): Promise<boolean> {
   const candidates = urls.map(parseLocation);

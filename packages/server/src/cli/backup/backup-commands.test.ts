@@ -110,7 +110,7 @@ describe('meridian backup', () => {
       if (method === 'POST') starts += 1;
       const eu = method === 'POST' ? 'running' : starts === 1 ? 'none' : 'done';
       const stores = [copyOf('us', 'done'), copyOf('eu', eu)];
-      return { status: method === 'POST' ? 202 : 200, body: { stores, missing: [], uncovered: [] } };
+      return { status: method === 'POST' ? 202 : 200, body: { stores, targets: [], missing: [], uncovered: [] } };
     };
     expect(await backup('create', './backups')).toMatchObject({
       code: 0,
@@ -127,7 +127,7 @@ describe('meridian backup', () => {
       { ...copy, store: 'eu', completeAtMs: AT_MS - 90_000 },
       { ...copy, store: 'us', completeAtMs: AT_MS },
     ];
-    node.intercept = () => ({ status: 200, body: { stores, missing: [], uncovered: [] } });
+    node.intercept = () => ({ status: 200, body: { stores, targets: [], missing: [], uncovered: [] } });
     const [, at = ''] = /--at (\S+)/.exec((await backup('create', './backups')).out) ?? [];
     expect(await backup('get', './backups', 'b', '--at', at)).toMatchObject({ code: 0, out: 'value b' });
   });
@@ -140,7 +140,7 @@ describe('meridian backup', () => {
     ];
     node.intercept = (method) => ({
       status: method === 'POST' ? 202 : 200,
-      body: { stores, missing: [], uncovered: [] },
+      body: { stores, targets: [], missing: [], uncovered: [] },
     });
     expect((await backup('create', './backups')).err).toContain(`The store us reports that ${problem}.`);
   });
@@ -180,11 +180,20 @@ describe('meridian backup', () => {
       const restore = (...args: readonly string[]) => backup('restore', './backups', '--prefix', ...args);
       expect((await restore('a', '--plan')).err).not.toContain('Nothing matches');
       expect(await restore('a*', ...flags.split(' '))).toMatchObject({
-        code: 0,
+        code: /--plan|--as/.test(flags) ? 0 : 3,
         err: expect.stringMatching(/Nothing matches.*default.*"a\*/),
       });
     },
   );
+
+  it('takes the namespace of a prefix or a key from the settings', async () => {
+    await writeBackup();
+    for (const line of ['backup restore ./backups --prefix a --yes', 'backup get ./backups a'])
+      expect(await node.run(line, { folder: directory, env: { MERIDIAN_NAMESPACE: 'shop' } })).toMatchObject({
+        code: 3,
+        err: expect.stringContaining('shop'),
+      });
+  });
 
   it('goes on if a node is away when the restored namespace takes its place', async () => {
     await writeBackup();

@@ -3,6 +3,7 @@
 import type { Observer } from '../../restore/contract/dependencies.ts';
 import { readOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';
 import { type BackupSource, readBackup } from '../../restore/read/read-backup.ts';
+import { settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { print, printLine } from '../output/print.ts';
@@ -11,11 +12,11 @@ import { explainBackupErrors, warningObserver } from './backup-reports.ts';
 import { type BackupReadFlags, openBackupSource } from './backup-target.ts';
 import { inScratchDirectory } from './scratch-directory.ts';
 
-type GetFlags = BackupReadFlags & { readonly namespace: string };
+type GetFlags = BackupReadFlags & { readonly namespace?: string };
 
 export function get(target: string, wantedKey: string, flags: GetFlags, dependencies: Dependencies): Promise<void> {
   return inScratchDirectory(dependencies.signals, async (directory) => {
-    const { namespace } = flags;
+    const { namespace } = settingsFor(['namespace'], flags, dependencies);
     const source = await openBackupSource(target, directory, flags, dependencies);
     // If the restore point is unsafe to read, `readOrSuggestAlternatives` adds other restore points that work to the
     // error.

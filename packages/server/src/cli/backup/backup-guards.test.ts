@@ -219,7 +219,7 @@ describe('meridian backup restore', () => {
       { target: 'file:///once', state: 'failed' },
     ];
     node.intercept = (_method, { pathname }) =>
-      pathname.includes('backup') ? { status: 200, body: { stores, missing: [] } } : undefined;
+      pathname.includes('backup') ? { status: 200, body: { stores, targets: [], missing: [] } } : undefined;
     await backup('restore --all --yes');
     await backup('restore --prefix a --yes');
     const started = node.requests.filter(({ method, path }) => method === 'POST' && path.includes('backup'));
@@ -338,7 +338,7 @@ describe('meridian backup create', () => {
     ['no store was reached', [], said(5, 'No store was backed up')],
     ['a store was not reached', [copy], said(0, 'cannot be reached: eu')],
   ])('says so if %s', async (_name, stores, outcome) => {
-    node.intercept = () => ({ status: 200, body: { stores, missing: ['eu'] } });
+    node.intercept = () => ({ status: 200, body: { stores, targets: [], missing: ['eu'] } });
     expect(await backup('create')).toMatchObject(outcome);
   });
 

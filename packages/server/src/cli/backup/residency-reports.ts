@@ -16,15 +16,16 @@ export function neverHeldText(target: string, { namespace, region, residency }: 
 }
 
 export function outsideResidencyText({ namespace, residency, by }: Rejection<'outside-residency'>): string {
-  const rule = `Nothing was restored. The residency of ${namespace} is ${residencyText(residency)}`;
+  const allowed = residencyText(residency);
+  const rule = `Nothing was restored. The restored data of ${namespace} may be only in ${allowed}`;
   if ('region' in by)
     return `${rule}, and this node is in ${by.region}. Run the restore there, with the --endpoint of a node there.`;
   if ('placement' in by)
     return by.placement === undefined
       ? `${rule}, and this cluster has no such region. To restore it here anyway, ${OVERRIDE}.`
       : `${rule}, which does not allow the placement ${placementText(by.placement)}. Choose a --placement within it, or ${OVERRIDE}.`;
-  const wanted = residencyText(by.wanted);
+  const flag = by.wanted ? `--residency ${by.wanted.join(',')}` : '--no-residency';
   return by.isLive
-    ? `${rule}, and a restore cannot loosen it to ${wanted}. Change it first with "meridian namespace create ${namespace} --update".`
-    : `${rule}, but that of the live namespace is ${wanted}. To restore it anyway, ${OVERRIDE}.`;
+    ? `Nothing was restored. The live namespace ${namespace} has the residency ${allowed}, which a restore cannot loosen. Restore it under another name with --as, or first run: meridian namespace create ${namespace} --update ${flag}`
+    : `${rule}, but the residency of the live namespace is ${residencyText(by.wanted)}. To restore it anyway, use ${flag}.`;
 }

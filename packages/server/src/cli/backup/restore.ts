@@ -1,14 +1,14 @@
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { MeridianUnreachableError } from '@meridian/client/api/errors';
-import { DEFAULT_NAMESPACE } from '@meridian/client/arguments/paths';
 import { durationText, plural } from '@meridian/client/reports/figures';
+import { SettingError } from '../../config/setting-error.ts';
 import type { RestoreCluster } from '../../restore/contract/dependencies.ts';
 import { planOrSuggestAlternatives } from '../../restore/plan/alternatives.ts';
 import { countKeyChanges } from '../../restore/plan/key-changes.ts';
 import type { RestorePlan, WantedRestore } from '../../restore/plan/restore-plan.ts';
 import { type RestoredNamespace, restore } from '../../restore/write/restore.ts';
 import { findUnrepairedKeys } from '../../restore/write/unrepaired-keys.ts';
-import type { ClientFlags } from '../connection/client.ts';
+import { type ClientFlags, settingsFor } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { type ConfirmFlags, confirm } from '../input/confirm.ts';
@@ -57,7 +57,7 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
   // If the restore is interrupted, this tells the user how to continue it.
   const interruptionReporter = new RestoreInterruptionReporter(flags, dependencies);
   const inDirectory = async (directory: string): Promise<void> => {
-    const wanted = parseWantedRestore(flags);
+    const wanted = parseWantedRestore(flags, settingsFor(['namespace'], flags, dependencies).namespace);
     const source = await openBackupSource(targetArgument, directory, flags, dependencies);
     const cluster = createRestoreCluster(flags, dependencies);
     const observer = printingObserver(flags, dependencies);
@@ -74,8 +74,7 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       await showPlan(await withLiveKeyCounts(plan, clusterIfReachable, flags), flags, dependencies);
       await showAssumedRestorePoint(plan, flags, dependencies);
       if (flags.plan) return;
-      // The report has values, which may be secrets.
-      await using report = flags.report === undefined ? undefined : await open(flags.report, 'wx', 0o600);
+      await using report = flags.report === undefined ? undefined : await createReport(flags.report);
       let keptKeys: readonly string[] = [];
       // Postponed keys cannot be restored while a store is unreachable (see `postponedFailure`).
       let [postponedKeys, precedingMs] = [0, 0];
@@ -112,6 +111,8 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
       await ensureRepaired(unrepaired, plan.uncertainty?.gap, report, flags, dependencies).finally(() => {
         if (postponedKeys > 0) throw postponedFailure(postponedKeys);
       });
+      if (wanted.kind === 'keys' && wanted.prefix !== '' && plan.namespaces.every(({ keys }) => keys === 0))
+        throw new CommandFailure(EXIT.notFound, 'No key was restored.');
     } finally {
       await plan.rows.close();
     }
@@ -119,6 +120,14 @@ export function restoreBackup(targetArgument: string, flags: RestoreFlags, depen
   return interruptionReporter
     .run(() => inScratchDirectory(dependencies.signals, inDirectory))
     .catch(explainBackupErrors(targetArgument, flags));
+}
+
+/** Only its owner can read the report, because its values may be secrets. */
+function createReport(path: string): Promise<FileHandle> {
+  return open(path, 'wx', 0o600).catch(({ code }: NodeJS.ErrnoException) => {
+    const problem = code === 'EEXIST' ? 'exists already' : `cannot be written (${code})`;
+    throw new SettingError(path, `${problem}, so nothing was restored; name another file with --report`);
+  });
 }
 
 async function withLiveKeyCounts(
@@ -188,19 +197,11 @@ async function isReachable(cluster: RestoreCluster, flags: RestoreFlags, { stder
   }
 }
 
-/** Validates the flags, and returns what to restore. The kind `none` restores no keys, only roles and tokens. */
-function parseWantedRestore({
-  all,
-  at,
-  resume = false,
-  access,
-  namespace,
-  prefix,
-  as,
-  placement,
-  replace = false,
-  report,
-}: RestoreFlags): WantedRestore {
+/** Validates the flags, and returns what to restore. The kind `none` restores no keys, only roles and tokens. `name` is the namespace of the flag or the settings. Only the flag selects a whole namespace. */
+function parseWantedRestore(
+  { all, at, resume = false, access, namespace, prefix, as, placement, replace = false, report }: RestoreFlags,
+  name: string,
+): WantedRestore {
   const usage = (text: string): CommandFailure => new CommandFailure(EXIT.usage, text);
   if (all && (namespace !== undefined || prefix !== undefined || as !== undefined))
     throw usage('--all restores everything. To restore only a part, use --namespace, --prefix and --as without it.');
@@ -220,7 +221,6 @@ function parseWantedRestore({
       '--placement is for a whole namespace, or for a new one with --as. With --prefix, add --as or leave out --placement.',
     );
   if (all) return { kind: 'all', resumes: resume, replaces: replace, isRestoreTimeAbsolute: isAbsoluteTime(at) };
-  const name = namespace ?? DEFAULT_NAMESPACE;
   if (as !== undefined) return { kind: 'copy', namespace: name, prefix: prefix ?? '', as };
   if (prefix !== undefined) return { kind: 'keys', namespace: name, prefix, replace };
   return { kind: 'namespace', namespace: name };

@@ -15,7 +15,7 @@ const REASON_TEXTS: Readonly<Record<UnrepairedKey['reason'], (keys: string, name
   differs: (keys, names) =>
     `${keys} kept a value that differs from the backup's: ${names}. Repair each by hand, or overwrite existing values with --replace.`,
   uncertain: (keys, names) =>
-    `${keys} changed between the restore points before and after --at, and got the state of the earlier one, which may be outdated: ${names}.`,
+    `${keys} changed between the restore points before and after --at, so the state at --at is unknown. Only the earlier one was used: ${names}.`,
 };
 
 export const GAP_TEXTS: Readonly<Record<NonNullable<Uncertainty['gap']>, string>> = {

@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import type { ListRange } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, plural } from '@meridian/client/reports/figures';
+import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, findNamespace, settingsFor, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -36,6 +37,7 @@ const WORD_CHARACTER_RANGES = ['0:', 'A[', 'a{', '\u00c0\u{10ffff}'];
 
 export function removeByPrefix(prefix: string, flags: DeletePrefixFlags, dependencies: Dependencies): Promise<void> {
   const remove = async (client: MeridianClient): Promise<void> => {
+    if (flags.save === '-') throw new SettingError('--save', 'expected a file, because each row is synced to disk');
     if (flags.save !== undefined) await ensureNodeInResidency(client, flags, dependencies);
     const count = await client.deletePrefix(prefix, { dryRun: true });
     if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);

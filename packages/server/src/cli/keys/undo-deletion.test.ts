@@ -208,7 +208,7 @@ describe('a deletion that ends early', () => {
     await fill(1);
     writeFileSync(join(folder, 'undo.ndjson'), 'earlier');
     expect(await remove()).toMatchObject({ code: 2, err: expect.stringContaining('exists already') });
-    expect((await remove('--save missing/undo.ndjson')).code).toBe(2);
+    for (const file of ['missing/undo.ndjson', '-']) expect((await remove(`--save ${file}`)).code).toBe(2);
     expect((await node.run('delete t1/0 --save other.ndjson', { folder })).code).toBe(2);
     expect([readFileSync(join(folder, 'undo.ndjson'), 'utf8'), (await node.values()).size]).toEqual(['earlier', 1]);
   });

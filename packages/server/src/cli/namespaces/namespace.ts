@@ -53,7 +53,7 @@ export async function create(
   const latency = await fetchLatency(layout?.regions ?? [], newlyPlaced, client, flags, dependencies);
   const outcome = latency.length > 0 ? { ...after, latency } : after;
   await printOutcome(`${before ? 'Changed' : 'Created'} ${name}.${moving}`, outcome, flags, dependencies);
-  if (before && settings.residency) await nameOlderBackups(client, before, after, flags, dependencies);
+  if (before && settings.residency) await nameOlderCopies(client, before, after, flags, dependencies);
   if (flags.json || !layout) return;
   const notices = [
     ...assessFaultTolerance(layout.regions, [after]).map(({ line }) => `${line}.`),
@@ -62,8 +62,8 @@ export async function create(
   await printLine(dependencies.stderr, notices.join('\n'));
 }
 
-/** A residency takes nothing out of the backups that exist. */
-async function nameOlderBackups(
+/** A residency takes nothing out of the backups that exist, and moves no dropped namespace. */
+async function nameOlderCopies(
   client: MeridianClient,
   before: NamespaceInfo,
   after: NamespaceInfo,
@@ -77,6 +77,11 @@ async function nameOlderBackups(
     const name = quoteForShell(target);
     const note = `The backup ${target} no longer receives ${after.name}, but keeps its older data until that expires. To erase it now, with all earlier restore points of that target: meridian backup create ${name} && sleep 2 && meridian backup prune ${name} --keep 1s`;
     await printNotice(stderr, note, flags, { note, olderDataIn: target });
+  }
+  for (const { name, id, restorableUntil } of await client.droppedNamespaces().catch(() => [])) {
+    if (name !== after.name) continue;
+    const note = `The dropped namespace ${id} stays on its stores until ${momentText(restorableUntil)}, wherever they are. To remove it now: meridian namespace drop ${name} --purge --id ${id}`;
+    await printNotice(stderr, note, flags, { note, olderDataIn: id });
   }
 }
 

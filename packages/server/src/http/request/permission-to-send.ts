@@ -35,7 +35,7 @@ function minimumPermissionsFor(request: FastifyRequest): readonly (RequiredPermi
   // The permission that a prefix deletion needs depends on whether it is a dry run.
   if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];
   // These requests specify their keys in the body.
-  if (path.endsWith('/kv/batch') || path.endsWith('/transaction')) return [{ somewhereIn: namespace }];
+  if (/\/(?:kv\/batch|transaction|deletions)$/.test(path)) return [{ somewhereIn: namespace }];
   if (/\/(?:kv\/?|ledger\/restore)$/.test(path)) return [{ somewhereIn: namespace, verb: 'write' }];
   return [path.startsWith('/namespaces/') ? { verb: 'admin', namespace } : { verb: 'admin' }];
 }

@@ -89,5 +89,8 @@ export async function readSegment(
  */
 export function belongsInTarget(region: string | undefined, id: NamespaceId, { catalog }: Dependencies): boolean {
   const namespace = catalog.byId(id);
-  return namespace && namespace !== 'dropped' ? isBackedUpIn(region, namespace) : id === CATALOG_NAMESPACE;
+  if (!namespace || namespace === 'dropped') return id === CATALOG_NAMESPACE;
+  // A namespace that was dropped or replaced by a restore has much the same data as the live one of its name.
+  const live = catalog.get(namespace.name);
+  return isBackedUpIn(region, namespace) && (!live?.residency || isBackedUpIn(region, live));
 }

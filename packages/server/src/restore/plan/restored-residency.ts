@@ -6,8 +6,8 @@ import type { BackupNamespace } from '../merge/merged-rows.ts';
 import type { PlanContext, WantedRestore } from './restore-plan.ts';
 
 /**
- * Two rules apply. The backup's holds unless the operator gives another. The live namespace's holds in any case, also
- * for a copy under a new name, because the data may have been confined since the backup.
+ * The backup's residency holds unless the operator gives another. A live namespace keeps its own in any case. It is also
+ * the default for a copy under a new name, because the data may have been confined since the backup.
  * @throws RestoreRejected
  */
 export async function planResidency(
@@ -23,7 +23,7 @@ export async function planResidency(
   const residency = wanted.kind === 'keys' ? live : asked === undefined ? (live ?? required) : asked;
   for (const [rule, isLive] of [
     [required, false],
-    [live, true],
+    [wanted.kind === 'copy' ? undefined : live, true],
   ] as const)
     if (!isWithin(residency, rule))
       throw new RestoreRejected({
