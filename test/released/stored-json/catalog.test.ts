@@ -2,7 +2,11 @@ import type { NamespaceId, StoreId } from '@meridian/core/base/ids';
 import { VERBS } from '@meridian/core/cluster/access/grants';
 import type { AccessDefinition } from '@meridian/core/cluster/definitions/access-definition';
 import { findRetirement, type LayoutDefinition } from '@meridian/core/cluster/definitions/layout-definition';
-import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
+import {
+  DEFAULT_DEFINITION,
+  type Definition,
+  type HiddenNamespace,
+} from '@meridian/core/cluster/definitions/namespace-definition';
 import { PHASE_RULES } from '@meridian/core/cluster/placement/layout-phases';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { KnownDefinitions } from '@meridian/server/node/store/catalog/known-definitions';
@@ -12,6 +16,9 @@ import { expect, it } from 'vitest';
 import { complete, expectText, textOf } from './fixtures.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
+
+/** The fixture `resident-namespace` has these fields. */
+type WithoutResidency<Fields> = Omit<Fields, 'residency' | 'residencyChangedAtMs'>;
 
 function catalogWith(key: string, fixture: string): KnownDefinitions {
   const catalog = new KnownDefinitions(xxh3Hashes);
@@ -34,7 +41,9 @@ it('a namespace with a restorable predecessor is read and written', () => {
   const drop = { droppedAtMs: 1000, keptUntilMs: 2000, isFilling: true };
   const former = { mode: 'eventual', conflict: 'siblings', partitionBy: 'namespace', localReads: ['eu'] } as const;
   const kept = [{ ...settings, ...former, ...drop, generation: 1 }];
-  const definition = complete<Definition>({ ...live, generation: 2, isDropped: false, lastGeneration: 3, kept });
+  const definition = complete<
+    WithoutResidency<Omit<Definition, 'kept'>> & { kept: WithoutResidency<HiddenNamespace>[] }
+  >({ ...live, generation: 2, isDropped: false, lastGeneration: 3, kept });
   // Releases up to 0.11.0 also wrote `formerIds`, which is ignored.
   const written = JSON.parse(textOf('namespace'), (name, value) => (name === 'formerIds' ? undefined : value));
   expect(JSON.parse(Buffer.from(encodeDefinition(definition)).toString())).toEqual(written);
@@ -44,6 +53,12 @@ it('a namespace with a restorable predecessor is read and written', () => {
   expect(catalog.get('shop')).toEqual({ ...live, id: 'shop.2', name: 'shop', movingFrom: undefined });
   expect(catalog.restorable()).toEqual([{ id: SHOP, name: 'shop', ...drop }]);
   expect(catalog.droppedNamespaceIds()).toEqual(['shop.3']);
+});
+
+it('a namespace with a residency is read and written', () => {
+  const resident = { placement: { eu: 1 }, residency: ['eu', 'ch'], residencyChangedAtMs: 1000 };
+  expectText(encodeDefinition({ ...DEFAULT_DEFINITION, ...resident } satisfies Definition), 'resident-namespace');
+  expect(catalogWith('shop', 'resident-namespace').get('shop')).toMatchObject(resident);
 });
 
 it('a layout in the middle of a change is read and written', () => {

@@ -57,6 +57,10 @@ fixtures:
     json: '[{"target":"nightly","copy":2,"upTo":9,"atMs":1000,"isEnd":true,"beganAt":5,"landmarks":[6,8]}]'
 
   # The catalog.
+  resident-namespace:
+    json: |
+      {"generation":1,"isDropped":false,"mode":"eventual","conflict":"siblings","placement":{"eu":1},"defaultTtlSeconds":null,
+       "ledgerKeepSeconds":604800,"residency":["eu","ch"],"residencyChangedAtMs":1000}
   namespace:
     parsedIn:
       - server/src/node/store/catalog/stored-definition.ts

@@ -83,8 +83,14 @@ class ResidencyRun {
     await operator.must(({ service }) => service.namespaces.put(NAME, { mode, residency: [HOME] }, this.#options()));
     for (let step = 0; step < STEPS; step++) {
       await this.#write();
-      const events = [this.#toggle, this.#toggle, this.#tryToLeave, this.#race, this.#outage, this.#restoreLive];
-      await random.pick(events).call(this);
+      await random.pick([
+        () => this.#toggle(),
+        () => this.#toggle(),
+        () => this.#tryToLeave(),
+        () => this.#race(),
+        () => this.#outage(),
+        () => this.#restoreLive(),
+      ])();
       await this.#write();
       await operator.wait(random.pick([0, 700, EVERY_MS]));
       await this.#judgeBackups(false);
@@ -280,7 +286,9 @@ class ResidencyRun {
     for (const [region, { objects }] of this.#targets)
       this.#search(region, `the target in ${region}`, () => objects.values());
     for (const { name, region, disk } of cluster.members) {
-      this.#search(region, `the disk of ${name}`, () => [...disk.durableRows()].flatMap(([key, row]) => [key, row]));
+      this.#search(region, `the disk of ${name}`, () =>
+        [...disk.durableRows()].map(([key, row]) => Buffer.concat([Buffer.from(key), row])),
+      );
       this.#search(region, `the log of ${name}`, () => cluster.log.filter((line) => line.split(' ')[1] === name));
     }
     if (this.#leak) throw new InvariantBroken(LAW, `${this.#leak}, outside the residency`);

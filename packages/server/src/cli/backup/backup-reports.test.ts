@@ -19,7 +19,7 @@ it.each<[RestoreRejection, number, string]>([
   [{ kind: 'definition-missing', namespace: 'shop', stores: [] }, 1, 'No other time was found'],
   [{ kind: 'no-such-writer', writer: 'x', found: ['a', 'b'] }, 2, 'The conflicting writers are a, b.'],
   [{ kind: 'access-in-doubt' }, 1, 'a revoked token'],
-  [{ kind: 'never-held', namespace: 'shop', region: 'us' }, 3, 'in us, so it never held shop'],
+  [{ kind: 'never-held', namespace: 'shop', region: 'us', residency: undefined }, 3, 'in us, so it never held shop'],
   [{ kind: 'two-clusters', numbers: [1, 2] }, 4, 'clusters 1 and 2'],
   [{ kind: 'no-such-role', token: 'app', role: 'cart' }, 4, '"app" has the role "cart"'],
 ])('the rejection %j ends with code %i', (rejection, exitCode, text) => {

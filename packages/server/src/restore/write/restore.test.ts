@@ -37,6 +37,7 @@ class Scene {
     hasKeysWithTtl: async () => false,
     list: () => Readable.from([]),
     hasKeys: async () => true,
+    region: async () => 'us-east',
     regions: async () => new Map([['us-east', 1]]),
     unreachable: async () => [],
     store: async () => ({ name: 'us-1', bytesFree: undefined }),

@@ -1,0 +1,43 @@
+import { changeCopyingSettings } from '@meridian/core/cluster/placement/namespace-settings';
+import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { expect, it } from 'vitest';
+import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
+
+it('places three replicas within the residency, and passes the rule on to a copy of its settings', () =>
+  onCluster({ eu: 3, us: 1, ap: 1 }, async (cluster) => {
+    const { namespaces } = cluster.node('us-1').service;
+    const created = await namespaces.create('shop', { residency: ['eu'] }, optionsOf());
+    expect(created.placement).toEqual({ eu: 3 });
+    const copy = await namespaces.create('shop-1', changeCopyingSettings(created), optionsOf());
+    expect(copy.residency).toEqual(['eu']);
+    const { namespace } = await namespaces.put('shop', { residency: null }, optionsOf());
+    expect([namespace.residency, namespace.placement]).toEqual([undefined, { eu: 3 }]);
+  }));
+
+it('lets no dropped namespace without the residency replace the live one', () =>
+  onCluster(THREE_REGIONS, async (cluster) => {
+    const { namespaces, drops } = cluster.node('us-1').service;
+    const { id } = await namespaces.create('shop', {}, optionsOf());
+    await drops.drop('shop', optionsOf());
+    await namespaces.create('shop', { residency: ['eu'] }, optionsOf());
+    expect(await codeOf(drops.replace('shop', id, optionsOf()))).toBe('OUTSIDE_RESIDENCY');
+  }));
+
+it('accepts no residency while a node runs the previous release', () =>
+  onCluster(
+    THREE_REGIONS,
+    async (cluster) => {
+      const { namespaces, backups, backupRestore } = cluster.node('us-1').service;
+      const settings = { residency: ['us'], placement: { us: 1 } };
+      for (const call of [
+        () => namespaces.create('shop', settings, optionsOf()),
+        () => namespaces.put('shop', settings, optionsOf()),
+        () => backupRestore.prepare('shop', settings, { generation: 1 }, optionsOf()),
+        () => backups.start({ target: 'file:///backups', region: 'us' }, optionsOf()),
+      ])
+        expect(await codeOf(call())).toBe('UPGRADE_NOT_READY');
+    },
+    (cluster) => {
+      cluster.member('ap-1').protocol = PROTOCOL_VERSION_MIN;
+    },
+  ));
