@@ -39,6 +39,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       layout,
       retainedNamespaces: () => [{ id: 'here.1' }],
       byId: (id) => (PLACEMENTS.has(id) ? { placement: PLACEMENTS.get(id)! } : 'dropped'),
+      get: () => undefined,
     },
   });
   const copy = async (options: Partial<CopyOptions> = {}) => {
