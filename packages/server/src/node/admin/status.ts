@@ -149,7 +149,7 @@ export class Status implements StatusService {
     if (peer.storeId === undefined) return null;
     // The sequence up to which the peer's store has merged this store's writes, by the best report among its nodes.
     const claim = Math.max(...peers.nodesOf(peer.storeName).map(({ claims }) => sequenceIn(claims, store.id)));
-    return Math.round(this.#sources.sender.lagOfClaimMs(claim as Sequence));
+    return Math.round(this.#sources.sender.lagOfClaimMs(peer.storeName, claim as Sequence));
   }
 
   isReady(): boolean {
