@@ -7,11 +7,10 @@ import { Backups } from './backups.tsx';
 import { Connection } from './connection.ts';
 import { VIEWS, type View } from './console-location.ts';
 import { failureText, needsToken } from './failure.ts';
-import { HotKeys } from './hot-keys.tsx';
 import { KeysView } from './keys/keys.tsx';
 import { Login } from './login.tsx';
 import { Overview } from './overview/overview.tsx';
-import { SlowRequests } from './slow-requests.tsx';
+import { Requests } from './requests.tsx';
 import { useConsoleLocation } from './use-console-location.ts';
 import { usePolling } from './use-polling.ts';
 import { type UserPermissions, userPermissionsOf } from './user-permissions.ts';
@@ -23,21 +22,18 @@ export function App({ endpoint }: { readonly endpoint: string }): VNode {
   const connection = useMemo(() => new Connection(endpoint, token), [endpoint, token]);
   const load = useCallback(() => fetchAccess(connection), [connection]);
   const { value: access, error } = usePolling(load, POLL_INTERVAL_MS);
-  const needsLogin = needsToken(error);
+  // Until a token has worked, any failure may be the token's: a node that is cut off cannot tell that one is unknown.
+  if (needsToken(error) || (token !== undefined && !access))
+    return (
+      <Frame endpoint={endpoint}>
+        <Login failure={token === undefined ? undefined : error} onToken={setToken} />
+      </Frame>
+    );
+  if (access) return <Views endpoint={endpoint} connection={connection} {...access} />;
   return (
-    <>
-      {needsLogin && (
-        <Frame endpoint={endpoint}>
-          <Login isRejected={token !== undefined} onToken={setToken} />
-        </Frame>
-      )}
-      {!needsLogin && !access && (
-        <Frame endpoint={endpoint}>
-          <p class={error ? 'summary bad' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>
-        </Frame>
-      )}
-      {!needsLogin && access && <Views endpoint={endpoint} connection={connection} {...access} />}
-    </>
+    <Frame endpoint={endpoint}>
+      <p class={error ? 'summary bad' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>
+    </Frame>
   );
 }
 
@@ -96,8 +92,7 @@ function Views({ endpoint, connection, permissions, namespaces }: ViewsProps): V
           go={go}
         />
       )}
-      {view === 'Requests' && <HotKeys connection={connection} />}
-      {view === 'Requests' && <SlowRequests connection={connection} />}
+      {view === 'Requests' && <Requests connection={connection} />}
       {view === 'Backups' && <Backups connection={connection} />}
     </Frame>
   );
@@ -136,7 +131,17 @@ function Frame({ endpoint, views = [], view, onView, children }: FrameProps): VN
         </nav>
         <a href={`${endpoint}/docs/`}>API</a>
       </header>
-      <main>{children}</main>
+      <main onClickCapture={ignoreRepeatedClick}>{children}</main>
     </>
   );
+}
+
+/**
+ * Makes a double click on a button count once. Its second click would otherwise press whatever the first has put under
+ * the pointer, such as the confirmation of a deletion. Buttons that only toggle the display are exempt.
+ */
+function ignoreRepeatedClick(event: MouseEvent): void {
+  if (event.detail < 2 || !(event.target as Element).closest('button:not([aria-expanded], [aria-pressed])')) return;
+  event.preventDefault();
+  event.stopPropagation();
 }

@@ -5,16 +5,23 @@ import { bytesText, countText, durationText } from '@meridian/client/reports/fig
 import type { VNode } from 'preact';
 import { useCallback } from 'preact/hooks';
 import type { Connection } from './connection.ts';
-import { failureText } from './failure.ts';
+import { nodeNowMs } from './node-clock.ts';
+import { PolledView } from './polled-view.tsx';
 import { usePolling } from './use-polling.ts';
 
 const POLL_INTERVAL_MS = 2_000;
 
 export function Backups({ connection }: { readonly connection: Connection }): VNode {
   const loadBackups = useCallback(() => connection.client().backups(), [connection]);
-  const { value: backups, error } = usePolling(loadBackups, POLL_INTERVAL_MS);
-  if (!backups) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Querying all stores…'}</p>;
-  const { stores, missing, uncovered } = backups;
+  const polled = usePolling(loadBackups, POLL_INTERVAL_MS);
+  return (
+    <PolledView polled={polled} loading="Querying all stores…">
+      {polled.value && <Stores {...polled.value} />}
+    </PolledView>
+  );
+}
+
+function Stores({ stores, missing, uncovered }: BackupStatus): VNode {
   const hasNoBackups = stores.every(({ state }) => state === 'none');
   return (
     <section>
@@ -65,9 +72,11 @@ function Row({ store }: { readonly store: BackupStatus['stores'][number] }): VNo
       <td class="figure wide">
         {countText(records)} ({bytesText(bytes)})
       </td>
-      <td class="figure">
-        {completeAtMs === null ? 'never' : `${durationText(Math.max(0, Date.now() - completeAtMs))} ago`}
-      </td>
+      {completeAtMs === null ? (
+        <td class="absent">none since its node started</td>
+      ) : (
+        <td class="figure">{durationText(Math.max(1_000, nodeNowMs() - completeAtMs))} ago</td>
+      )}
     </tr>
   );
 }

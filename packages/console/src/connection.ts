@@ -1,5 +1,6 @@
-import { type ClientOptions, MeridianClient } from '@meridian/client/client';
-import { parseExact } from '@meridian/client/exact-json';
+import { MeridianClient } from '@meridian/client/client';
+import { parseResponse } from './keys/stored-json.ts';
+import { fetchAndSetClock } from './node-clock.ts';
 
 /** The base URL of the node's API. A proxy may have added a path before `/console/`. */
 export function endpointOf({ origin, pathname }: Pick<Location, 'origin' | 'pathname'>): string {
@@ -29,8 +30,8 @@ export class Connection {
   client(namespace = 'default'): MeridianClient {
     const cachedClient = this.#clients.get(namespace);
     if (cachedClient) return cachedClient;
-    const options: ClientOptions = { endpoint: this.endpoint, namespace, token: this.token, parse: parseExact };
-    const client = new MeridianClient(options);
+    const { endpoint, token } = this;
+    const client = new MeridianClient({ endpoint, namespace, token, parse: parseResponse, fetch: fetchAndSetClock });
     this.#clients.set(namespace, client);
     return client;
   }

@@ -22,5 +22,5 @@ it('says what went wrong without codes and addresses', () => {
 it('explains a save of a deleted key without the terms of the API', () => {
   const deleted = new MeridianRequestError(412, 'CONDITION_FAILED', 'Write without a context.', { reason: 'deleted' });
   expect(failureText(deleted)).toMatch(/^This key was deleted after you opened it, so nothing was saved\./);
-  expect(failureText(rejection(412))).toBe('The reason.');
+  expect(failureText(rejection(412))).toMatch(/^Another client changed this key/);
 });

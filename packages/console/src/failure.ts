@@ -7,6 +7,8 @@ export function failureText(error: unknown): string {
   // The node's advice is about contexts, which a user of the console never sees.
   if (error instanceof MeridianRequestError && error.status === 412 && error.figures.reason === 'deleted')
     return 'This key was deleted after you opened it, so nothing was saved. To keep your text, copy it, cancel, and write the key again.';
+  if (error instanceof MeridianRequestError && error.status === 412)
+    return 'Another client changed this key or its TTL first, so nothing was saved or deleted.';
   if (error instanceof MeridianRequestError) return error.detail;
   if (error instanceof MeridianUnreachableError) return 'This node is not responding.';
   return error instanceof Error ? error.message : String(error);

@@ -1,5 +1,4 @@
 import type { ReadEntry } from '@meridian/client/api/types';
-import { jsonText } from '@meridian/client/arguments/json-text';
 import { MeridianClient } from '@meridian/client/client';
 import * as fc from 'fast-check';
 import { toChildArray, type VNode } from 'preact';
@@ -26,6 +25,7 @@ function elementsIn(element: Element): readonly Element[] {
 
 /** Returns a function that fills in the fields of a form, which it finds by their tags, and submits it. No browser checks them. */
 function formOf(component: () => VNode): (fields: Readonly<Record<string, string>>) => Promise<void> {
+  vi.stubGlobal('addEventListener', vi.fn()).stubGlobal('removeEventListener', vi.fn());
   const { after } = mounted(() => component() as Element);
   return async (fields) => {
     for (const [tag, value] of Object.entries(fields)) {
@@ -47,7 +47,7 @@ it('takes only a whole number above 0 for a TTL', async () => {
 
 it('stays at the login for a text that cannot be a token', async () => {
   const onToken = vi.fn((token: string) => new Connection('http://127.0.0.1', token).client());
-  const submit = formOf(() => Login({ isRejected: false, onToken }));
+  const submit = formOf(() => Login({ failure: undefined, onToken }));
   for (const input of ODD) await submit({ input });
   expect(onToken.mock.calls).toContainEqual(['60']);
   expect(onToken.mock.results.filter(({ type }) => type === 'throw')).toEqual([]);
@@ -72,9 +72,9 @@ it('creates a key with exactly the JSON or text that was typed, or not at all', 
 
 it('saves exactly the JSON that was typed, or nothing', () => {
   const saved: string[] = [];
-  const props = { entry: { value: 1 } as ReadEntry, isOutdated: false, onDraft: () => undefined };
+  const props = { entry: { value: 1 } as ReadEntry, isOutdated: false, isSaving: false, onDraft: () => undefined };
   for (const draft of ODD) {
-    const form = Editor({ ...props, draft, onSave: (value) => saved.push(jsonText(value)) }) as Element;
+    const form = Editor({ ...props, draft, onSave: (bytes) => saved.push(Buffer.from(bytes).toString()) }) as Element;
     form.props.onSubmit?.({ preventDefault: () => undefined });
   }
   expect(saved).toEqual(['1e999', '1e308', '-1', '60', '{"n":1e999}']);

@@ -1,17 +1,12 @@
+import type { BusyKey } from '@meridian/client/api/types';
 import { countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
-import { useCallback } from 'preact/hooks';
-import type { Connection } from './connection.ts';
-import { usePolling } from './use-polling.ts';
 
-const POLL_INTERVAL_MS = 3_000;
 const SHOWN_KEYS_MAX = 10;
 
 /** The table of this node's hot keys. Renders nothing if no key stands out, or the client may not list any. */
-export function HotKeys({ connection }: { readonly connection: Connection }): VNode | null {
-  const loadHotKeys = useCallback(() => connection.client().busiestKeys(), [connection]);
-  const { value: keys } = usePolling(loadHotKeys, POLL_INTERVAL_MS);
-  if (!keys?.length) return null;
+export function HotKeys({ keys }: { readonly keys: readonly BusyKey[] }): VNode | null {
+  if (keys.length === 0) return null;
   return (
     <section>
       <h2>Busiest keys</h2>

@@ -3,14 +3,15 @@
 import { isBearerToken } from '@meridian/core/base/bearer-token';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { failureText, needsToken } from './failure.ts';
 
 interface LoginProps {
-  /** Whether the node rejected the previous token. */
-  readonly isRejected: boolean;
+  /** Why the previous token did not work. */
+  readonly failure: unknown;
   readonly onToken: (token: string) => void;
 }
 
-export function Login({ isRejected, onToken }: LoginProps): VNode {
+export function Login({ failure, onToken }: LoginProps): VNode {
   const [token, setToken] = useState('');
   const input = useRef<HTMLInputElement>(null);
   const text = token.trim();
@@ -35,7 +36,13 @@ export function Login({ isRejected, onToken }: LoginProps): VNode {
         />
       </label>
       {text !== '' && !isBearerToken(text) && <p class="failure">Enter a single token, without other text.</p>}
-      {isRejected && <p class="failure">The node rejected this token.</p>}
+      {failure !== undefined && (
+        <p class="failure">
+          {needsToken(failure)
+            ? 'The node rejected this token.'
+            : `This token could not be checked. ${failureText(failure)}`}
+        </p>
+      )}
       <p class="buttons">
         <button type="submit" class="main">
           Continue

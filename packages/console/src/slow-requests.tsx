@@ -3,17 +3,9 @@
 import type { SlowRequest } from '@meridian/client/api/types';
 import { countText, durationText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
-import { useCallback } from 'preact/hooks';
-import type { Connection } from './connection.ts';
-import { failureText } from './failure.ts';
-import { usePolling } from './use-polling.ts';
+import { nodeNowMs } from './node-clock.ts';
 
-const EVERY_MS = 3_000;
-
-export function SlowRequests({ connection }: { readonly connection: Connection }): VNode {
-  const loadRequests = useCallback(() => connection.client().slowRequests(), [connection]);
-  const { value: requests, error } = usePolling(loadRequests, EVERY_MS);
-  if (!requests) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
+export function SlowRequests({ requests }: { readonly requests: readonly SlowRequest[] }): VNode {
   return (
     <section>
       <h2>Slowest requests</h2>
@@ -73,7 +65,7 @@ function Row({ request }: { readonly request: SlowRequest }): VNode {
           </div>
         ))}
       </td>
-      <td class="figure wide">{durationText(Math.max(1_000, Date.now() - atMs))} ago</td>
+      <td class="figure wide">{durationText(Math.max(1_000, nodeNowMs() - atMs))} ago</td>
     </tr>
   );
 }

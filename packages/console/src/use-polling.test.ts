@@ -40,3 +40,11 @@ it('does not show a response that a later one has overtaken', async () => {
   await (await after(MINUTE)).refresh();
   expect((await after(100)).value).toBe(2);
 });
+
+it('reports a refresh that is overdue, until its response arrives', async () => {
+  const { ask, after } = repeating();
+  ask.mockImplementationOnce(() => new Promise((resolve) => setTimeout(resolve, 8_000, 2)));
+  expect(await after(MINUTE + 4_999)).toMatchObject({ value: 1, error: undefined });
+  expect(await after(1)).toMatchObject({ value: 1, error: { message: 'The node is slow to respond.' } });
+  expect(await after(3_000)).toMatchObject({ value: 2, error: undefined });
+});

@@ -5,11 +5,13 @@ import { needsToken } from './failure.ts';
 
 /** After a failure, the pause is never longer than this. */
 const RETRY_MS = 10_000;
+/** A refresh that takes longer is reported as an error while it goes on, because the value on the page is getting old. */
+const OVERDUE_MS = 5_000;
 
 export interface Polled<Value> {
   /** The last result. It is kept when a later request fails. */
   readonly value: Value | undefined;
-  /** Why the last request failed. */
+  /** Why the last request failed, or that the current one is overdue. */
   readonly error: unknown;
   /** Polls immediately. Resolves when the response has arrived. */
   readonly refresh: () => Promise<void>;
@@ -61,6 +63,9 @@ class Poller<Value> {
   /** When the current pause began. `undefined` while a request is in flight, or once polling has stopped. */
   #pausedAtMs: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #overdueTimer: ReturnType<typeof setTimeout> | undefined;
+  /** Whether the last request succeeded. */
+  #isCurrent = false;
   #requestCount = 0;
   #isStopped = false;
 
@@ -76,12 +81,20 @@ class Poller<Value> {
     this.#pauseMsMax = Number.POSITIVE_INFINITY;
     this.#requestCount++;
     const requestNumber = this.#requestCount;
+    if (this.#isCurrent)
+      this.#overdueTimer ??= setTimeout(
+        () => this.#onOutcome({ error: new Error('The node is slow to respond.') }),
+        OVERDUE_MS,
+      );
     const outcome = await this.#load().then(
       (value) => ({ value, error: undefined }),
       (error: unknown) => ({ error }),
     );
     // Discards the outcome if a later request has started.
     if (this.#isStopped || requestNumber !== this.#requestCount) return;
+    clearTimeout(this.#overdueTimer);
+    this.#overdueTimer = undefined;
+    this.#isCurrent = outcome.error === undefined;
     this.#onOutcome(outcome);
     if (needsToken(outcome.error)) return;
     this.#pausedAtMs = performance.now();
@@ -100,6 +113,7 @@ class Poller<Value> {
 
   stop(): void {
     this.#isStopped = true;
+    clearTimeout(this.#overdueTimer);
     clearTimeout(this.#timer);
   }
 

@@ -3,62 +3,17 @@
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { RegionStatus } from '@meridian/client/api/types';
-import { type Browser, type BrowserContextOptions, chromium, type Page, type Request } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import type { Request } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { button, link, useChromium } from '../../support/console-browser.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
-import { requireSystemPackage } from '../../support/system-packages.ts';
 
 const VALUE_BYTES = 8 * 1024 * 1024 - 1024;
 const PHONE = { width: 375, height: 740 };
-const TIMEOUT_MS = 300_000;
 
-let browser: Browser;
-/** What no page may do: fail, break its policy, or ask another server. */
-let faults: string[];
-
-beforeAll(async () => {
-  requireSystemPackage('chromium');
-  // Chromium has no sandbox for root.
-  browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] });
-});
-afterAll(() => browser?.close());
-afterEach(async () => {
-  for (const context of browser.contexts()) await context.close();
-  expect(faults).toEqual([]);
-});
-
-async function open(url: string, options: BrowserContextOptions = {}): Promise<Page> {
-  faults = [];
-  const context = await browser.newContext(options);
-  context.setDefaultTimeout(TIMEOUT_MS);
-  const page = await context.newPage();
-  page.on('pageerror', ({ message }) => faults.push(message));
-  page.on('dialog', (dialog) => {
-    faults.push(`dialog: ${dialog.message()}`);
-    void dialog.dismiss();
-  });
-  page.on('console', (line) => {
-    if (/Content Security Policy|Trusted/i.test(line.text())) faults.push(line.text());
-  });
-  page.on('request', (request) => {
-    const { origin, protocol } = new URL(request.url());
-    if (protocol.startsWith('http') && origin !== url) faults.push(`foreign request: ${request.url()}`);
-  });
-  await page.goto(`${url}/console/`);
-  return page;
-}
-
-const button = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true });
-const link = (page: Page, name: string) => page.getByRole('link', { name, exact: true });
-
-/** Opens a key by its URL. */
-async function openKey(url: string, key: string, namespace = 'default'): Promise<Page> {
-  const page = await open(url);
-  await page.goto(`${url}/console/#Keys?${new URLSearchParams({ namespace, key }).toString()}`);
-  return page;
-}
+const { open, openKey } = useChromium();
 
 describe('the console of the demo', () => {
   let demo: Demo;
@@ -70,7 +25,7 @@ describe('the console of the demo', () => {
 
   it('cuts and heals a link between two other regions, and shows the relay', async () => {
     const page = await open(demo.urls['us-east']);
-    await page.getByText('3 regions are connected and up to date.', { exact: true }).waitFor();
+    await page.getByText('3 regions are connected.', { exact: true }).waitFor();
     await page.getByText('no access control').waitFor();
     expect(
       await page
@@ -92,7 +47,7 @@ describe('the console of the demo', () => {
       .poll(async () => (await demo.client('ap-northeast').wan()).cut)
       .toEqual([['eu-central', 'ap-northeast']]);
     await button(page, 'Heal the link between eu-central and ap-northeast').press('Enter');
-    await page.getByText('3 regions are connected and up to date.', { exact: true }).waitFor();
+    await page.getByText('3 regions are connected.', { exact: true }).waitFor();
   });
 
   it('isolates a region with a click, and reconnects it with the keyboard', async () => {
@@ -112,7 +67,7 @@ describe('the console of the demo', () => {
     try {
       await page.getByText('ap-northeast is not responding.', { exact: true }).waitFor();
       await page.getByText('Quorum and strong requests work.').waitFor();
-      expect(await page.locator('.region', { hasText: 'ap-northeast' }).textContent()).not.toContain('up to date');
+      expect(await page.locator('.region', { hasText: 'ap-northeast' }).textContent()).not.toContain('connected');
       await page.getByRole('row', { name: 'ap-northeast-1 is unreachable.' }).first().waitFor();
       await demo.client('us-east').put('majority', 1, { consistency: 'quorum' });
     } finally {
@@ -328,6 +283,7 @@ describe('the console of the demo', () => {
     await far.put('live:1', 3);
     await page.getByText('This key has changed since you started editing.').waitFor();
     expect([await page.getByLabel('Value').inputValue(), streams.size]).toEqual(['"typed"', 1]);
+    await button(page, 'Cancel').click();
     await button(page, 'Requests').click();
     await expect.poll(() => streams.size).toBe(0);
 
@@ -345,7 +301,7 @@ describe('the console of the demo', () => {
     await button(page, 'Keys').click();
     await page.getByLabel('Prefix', { exact: true }).fill('old:');
     await button(page, 'Delete all keys with this prefix').click();
-    await page.getByText('Delete 2 keys in all regions?').waitFor();
+    await page.getByText('Delete 2 keys with the prefix old: in all regions? This has no undo').waitFor();
     expect(await client.get('old:1')).toBeDefined();
     await button(page, 'Delete').click();
     await page.getByText('No matching keys.').waitFor();
@@ -372,7 +328,9 @@ describe('the console of the demo', () => {
 
   it('says where a namespace of another region is placed', async () => {
     await demo.client('us-east').putNamespace('tenant-acme', { placement: { 'eu-central': 1 } });
+    await demo.client('us-east').putNamespace('tenant-eu', { residency: ['eu-central'] });
     const page = await open(demo.urls['us-east']);
+    await page.getByRole('row', { name: /^tenant-eu .* residency: eu-central elsewhere/ }).waitFor();
     const row = page.getByRole('row', { name: /^tenant-acme/ });
     await row.waitFor();
     expect(await row.getByRole('cell').allInnerTexts()).toEqual(expect.arrayContaining(['eu-central', 'elsewhere']));

@@ -15,7 +15,7 @@ describe('a combination of concurrent values', () => {
     expect(
       ofJson('{"items":{"tea":3},"tags":["a","a"],"id":1}', '{"items":{"tea":2,"jam":1},"tags":["b","a"],"id":1}'),
     ).toEqual(['{"items":{"tea":3,"jam":1},"tags":["a","a","b"],"id":1}', [['items', 'tea']]]);
-    expect(ofJson('1', '[2]')).toEqual(['1', [[]]]);
+    expect(suggestCombination([seen(1), seen([2])])).toBeUndefined();
   });
 
   it('keeps all digits, and fields of any name', () => {
@@ -45,7 +45,7 @@ describe('a combination of concurrent values', () => {
 
   it('does not join texts of one line, or versions of what may be one object in an array', () => {
     const texts = ['5', '7'].map((text) => seen(text, { contentType: 'text/plain' }));
-    expect(suggestCombination(texts)).toEqual({ text: '5', unmergedPaths: [[]] });
+    expect(suggestCombination(texts)).toBeUndefined();
     expect(ofJson('{"a":[{"n":1}]}', '{"a":[{"n":2}]}')).toEqual(['{"a":[{"n":1}]}', [['a']]]);
     expect(ofJson('[{"n":1}]', '[{"n":1},{"n":2}]')).toEqual(['[{"n":1},{"n":2}]', []]);
   });

@@ -4,18 +4,19 @@
 import type { ValueSeen } from '@meridian/client/api/types';
 import { jsonText } from '@meridian/client/arguments/json-text';
 import { indentJson } from './json-layout.ts';
-import { SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
+import { isEditable, SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
 
 /** A suggested value that would replace several concurrent values. */
 export interface Combination {
   readonly text: string;
-  /** The paths of the fields that could not be combined, and so keep the winner's value. An empty path means the whole value. */
+  /** The paths of the fields that could not be combined, and so keep the winner's value. */
   readonly unmergedPaths: readonly (readonly string[])[];
 }
 
 /**
  * Suggests a merge of concurrent values: the union of the fields of objects, of the items of arrays, or of the lines of texts. The first of
- * `values` must be the winner. Returns `undefined` if the values differ in content type, or cannot be edited as text.
+ * `values` must be the winner. Returns `undefined` if the values differ in content type, cannot be edited as text, or
+ * have no parts to merge, like `"red"` and `"blue"`.
  */
 export function suggestCombination(values: readonly ValueSeen[]): Combination | undefined {
   const displayForms = values.map(toShownValue);
@@ -23,7 +24,11 @@ export function suggestCombination(values: readonly ValueSeen[]): Combination | 
   const isAlike = values.every(
     ({ contentType }, at) => contentType === values[0]?.contentType && displayForms[at]?.kind === kind,
   );
-  if (!isAlike || kind === 'bytes' || displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_LENGTH_MAX)
+  if (
+    !isAlike ||
+    !displayForms.every(isEditable) ||
+    displayForms.reduce((sum, { text }) => sum + text.length, 0) > SHOWN_LENGTH_MAX
+  )
     return undefined;
   if (kind === 'text') return combineTexts(displayForms.map(({ text }) => text));
   const unmergedPaths: (readonly string[])[] = [];
@@ -32,6 +37,7 @@ export function suggestCombination(values: readonly ValueSeen[]): Combination | 
     [],
     unmergedPaths,
   );
+  if (unmergedPaths.some((path) => path.length === 0)) return undefined;
   return { text: indentJson(jsonText(mergedValue)), unmergedPaths };
 }
 
@@ -44,10 +50,10 @@ export function latestExpiryOf(values: readonly ValueSeen[]): string | null {
   return times.length < values.length ? null : (times.toSorted().at(-1) ?? null);
 }
 
-function combineTexts(texts: readonly string[]): Combination {
+function combineTexts(texts: readonly string[]): Combination | undefined {
   const isOneLine = texts.every((text) => !text.trimEnd().includes('\n'));
-  if (isOneLine) return { text: texts[0] as string, unmergedPaths: [[]] };
-  return { text: unionOf(texts.map((text) => text.split('\n'))).join('\n'), unmergedPaths: [] };
+  if (isOneLine) return undefined;
+  return { text: unionOf(texts.map((text) => text.split(/\r?\n/))).join('\n'), unmergedPaths: [] };
 }
 
 /** Merges JSON values recursively. Where they cannot be merged, keeps the winner, and adds the path to `undecided`. */

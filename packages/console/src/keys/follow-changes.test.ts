@@ -30,6 +30,14 @@ it('tells of changes but not of the keys of a reset, until it is stopped', async
   expect(asked).toEqual(['/watch?prefix=k&cursor=now&values=false&progress=5000ms']);
 });
 
+it('is not live while its node lacks changes of other nodes', async () => {
+  const { send, told } = await following();
+  await send('progress', { elapsedMs: 0, stalenessMs: 19_000 });
+  await send('progress', { elapsedMs: 0, stalenessMs: 2_000 });
+  await send('progress', { elapsedMs: 0, stalenessMs: 5_000, reach: 1 / 3 });
+  expect(told.slice(0, 5)).toEqual(['connecting', 'live', 'behind', 'live', 'behind']);
+});
+
 it('leaves a stream of more than a thousand changes a second, and tries again later', async () => {
   const { change, told, streams } = await following();
   await change(1);

@@ -2,6 +2,7 @@
 
 import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { MeridianClient } from '@meridian/client/client';
+import { isLeftBehind } from '@meridian/client/watch/better-node';
 
 /** A debounce delay, so that typing a prefix does not open a stream per letter. */
 const START_AFTER_MS = 250;
@@ -11,9 +12,14 @@ const RETRY_MS = 30_000;
 const PROGRESS_MS = 5_000;
 /** Above this rate, polling costs the node and the page less than the stream. Keys resent after a reset count too. */
 const CHANGES_PER_SECOND_MAX = 1_000;
+/** A node that reaches all replicas normally reports a staleness of 1 to 3 seconds. */
+const STALENESS_MS_MAX = 10_000;
 
-/** The state of the watch. Unless it is `live`, changes may be missed. `flooded`: paused after too many changes. */
-export type WatchState = 'connecting' | 'live' | 'flooded' | 'unavailable';
+/**
+ * The state of the watch. Unless it is `live`, changes may be missed. `behind`: the stream is open, but its node lacks
+ * changes that other nodes may have. `flooded`: paused after too many changes.
+ */
+export type WatchState = 'connecting' | 'live' | 'behind' | 'flooded' | 'unavailable';
 
 export interface WatchListener {
   readonly onWatchState: (liveness: WatchState) => void;
@@ -48,8 +54,7 @@ async function watchUntilFlooded(
   signal: AbortSignal,
 ): Promise<void> {
   const onError = (error: Error): void => {
-    // An error with the detail `reach` only warns that the node is cut off from most replicas. The stream is still
-    // open and has all changes that this region can show, so it stays `live`. Any other error means a reconnect.
+    // An error with the detail `reach` only repeats what a `progress` event has said. Any other error means a reconnect.
     if (!(error instanceof MeridianRequestError && 'reach' in error.figures)) onWatchState('connecting');
   };
   let isResetting = false;
@@ -62,8 +67,10 @@ async function watchUntilFlooded(
   for await (const event of events) {
     if (event.key === undefined) {
       if (event.type === 'ready') isResetting = false;
-      // `moved` only says that the watch now reads from other stores, not whether it is up to date.
-      if (event.type !== 'moved') onWatchState(isResetting ? 'connecting' : 'live');
+      if (event.type === 'ready' || event.type === 'progress') {
+        const isBehind = isLeftBehind(event) || (event.stalenessMs ?? 0) > STALENESS_MS_MAX;
+        onWatchState(isResetting ? 'connecting' : isBehind ? 'behind' : 'live');
+      } else if (event.type === 'reset') onWatchState('connecting');
       continue;
     }
     if (performance.now() > currentSecond.endsAtMs) currentSecond = { endsAtMs: performance.now() + 1_000, changes: 0 };

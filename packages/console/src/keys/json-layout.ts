@@ -1,5 +1,10 @@
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
 
+/** Removes the whitespace between the tokens of a JSON text. */
+export function compactJson(json: string): string {
+  return json.match(TOKENS)?.join('') ?? '';
+}
+
 /** Indents a JSON text, and leaves everything else unchanged, such as the digits of long numbers. */
 export function indentJson(json: string): string {
   const parts: string[] = [];

@@ -4,7 +4,7 @@ import type { MeridianClient } from '@meridian/client/client';
 import { bytesText, countText } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { failureText } from '../failure.ts';
+import { PolledView } from '../polled-view.tsx';
 import { findChildFolder, type TreeItem } from './branches.ts';
 import type { WatchState } from './follow-changes.ts';
 import { TimeLeft } from './ttl.tsx';
@@ -35,7 +35,7 @@ interface KeyListProps {
 /** One level of the tree of keys. */
 export function KeyList({
   tree,
-  listing: { value, error, loadMore, refresh },
+  listing: { value, error, loadMore, refresh, isSearch },
   prefix,
   isInsideFolder,
 }: KeyListProps): VNode {
@@ -44,19 +44,17 @@ export function KeyList({
     if (ownChangesWhenListed.current !== tree.ownWriteCount) void refresh();
     ownChangesWhenListed.current = tree.ownWriteCount;
   }, [tree.ownWriteCount]);
-  if (!value) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading keys…'}</p>;
-  const { items, next } = value;
+  const { items = [], next } = value ?? {};
   const { changedAtMsByKey } = tree.changes;
   const changedFolders = new Set(
     [...changedAtMsByKey.keys()].filter((key) => key.startsWith(prefix)).map((key) => findChildFolder(key, prefix)),
   );
   const nameOf = (path: string): string => (isInsideFolder && path !== prefix ? path.slice(prefix.length) : path);
   return (
-    <>
-      {items.length === 0 && (
-        <p class="hint">
-          {next === undefined ? 'No matching keys.' : 'No matches so far, but not all keys have been searched.'}
-        </p>
+    <PolledView polled={{ value, error }} loading="Loading keys…">
+      {items.length === 0 && next === undefined && <p class="hint">No matching keys.</p>}
+      {next !== undefined && (isSearch || items.length === 0) && (
+        <p class="warning">{countText(items.length)} found so far. Not all keys have been searched.</p>
       )}
       <ul>
         {items.map((branch) =>
@@ -88,11 +86,10 @@ export function KeyList({
       </ul>
       {next !== undefined && (
         <button type="button" class="plain" onClick={() => void loadMore()}>
-          Load more
+          {isSearch ? 'Search further' : 'Load more'}
         </button>
       )}
-      {error !== undefined && <p class="failure">{failureText(error)}</p>}
-    </>
+    </PolledView>
   );
 }
 
@@ -144,6 +141,7 @@ function FolderContents({ tree, path }: { readonly tree: Tree; readonly path: st
 const LIVENESS_TEXTS: Readonly<Record<WatchState, string>> = {
   connecting: 'Connecting…',
   live: 'Live',
+  behind: 'Not live: changes from other nodes are not arriving in time, so keys and values may be out of date',
   flooded: 'Too many changes for live updates: the list refreshes every few seconds',
   unavailable: 'Not live: the list refreshes every few seconds',
 };
@@ -151,7 +149,7 @@ const LIVENESS_TEXTS: Readonly<Record<WatchState, string>> = {
 export function WatchStateIndicator({ liveness }: { readonly liveness: WatchState }): VNode {
   return (
     <p class="hint" role="status">
-      <span class={liveness === 'live' ? 'dot' : 'dot idle'} />
+      <span class={liveness === 'live' ? 'dot' : liveness === 'behind' ? 'dot partly' : 'dot idle'} />
       {LIVENESS_TEXTS[liveness]}
     </p>
   );

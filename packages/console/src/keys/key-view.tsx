@@ -1,25 +1,29 @@
 // The detail view of one key: shows, edits and deletes its value.
 
-import type { Finding, ReadEntry, ValueSeen } from '@meridian/client/api/types';
+import type { ReadEntry, ValueSeen, Written } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { momentText } from '@meridian/client/reports/figures';
 import { overruledSentences } from '@meridian/client/reports/overruled';
 import type { VNode } from 'preact';
-import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
-import { type Polled, usePolling } from '../use-polling.ts';
+import { nodeNowMs } from '../node-clock.ts';
+import { PolledView } from '../polled-view.tsx';
+import { useUnsavedText } from '../unsaved-text.ts';
 import { type Combination, latestExpiryOf } from './combine.ts';
+import { DeleteConfirmation } from './confirmation.tsx';
 import { Editor } from './editor.tsx';
 import { NewKeyForm } from './new-key.tsx';
 import { CombinationWarning, Siblings } from './siblings.tsx';
 import { Ttl } from './ttl.tsx';
-import { WATCHED_POLL_INTERVAL_MS } from './use-changes.ts';
-import { SHOWN_LENGTH_MAX, toShownValue } from './value-text.ts';
+import { useKey } from './use-key.ts';
+import { useWrite } from './use-write.ts';
+import { mediaTypeOf, storedBytesOf } from './value-text.ts';
 
-/** The polling interval without a watch. */
-const POLL_INTERVAL_MS = 3_000;
-/** The minimum interval between two reads of a key that keeps changing: for a normal value, and for a large one. */
-const [PAUSE_MS, LARGE_PAUSE_MS] = [500, 10_000];
+/** With a context alone, an eventual namespace would accept the write, and replace a newer TTL or, under `lww`, a newer value. */
+const IF_UNCHANGED = { overlap: 'refuse-all' } as const;
+const EXPIRED_TEXT =
+  'This value expired after you opened it, so nothing was saved. To keep your text, copy it, cancel, and write the key again.';
 
 interface KeyViewProps {
   readonly client: MeridianClient;
@@ -30,8 +34,10 @@ interface KeyViewProps {
   readonly changedAtMs: number | undefined;
   /** Whether the client has this permission on the key. */
   readonly may: (verb: 'read' | 'write' | 'delete') => boolean;
-  /** Called after the key was written, or, without an argument, after it was deleted. */
-  readonly onChange: (key?: string) => void;
+  /** Called after the key was written or deleted. */
+  readonly onChange: () => void;
+  /** Called after the form for a missing key has created one, whose name the user may have changed. */
+  readonly onCreated: (key: string) => void;
 }
 
 /** An edited text, and the entry that it is based on. */
@@ -42,101 +48,110 @@ interface Draft {
   readonly unmergedPaths?: Combination['unmergedPaths'];
 }
 
-/** Shows a key with its value, or with all its siblings if there are several. */
-export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }: KeyViewProps): VNode {
-  const { value: readResult, error, refresh } = useKey(client, name, isWatched, changedAtMs);
+/**
+ * Shows a key with its value, or with all its siblings if there are several. The view stays open after a delete, so
+ * that the user sees if a concurrent write overrules it.
+ */
+export function KeyView({ client, name, isWatched, changedAtMs, may, onChange, onCreated }: KeyViewProps): VNode {
+  const polled = useKey(client, name, isWatched, changedAtMs);
+  const { value: found, refresh } = polled;
   const [draft, setDraft] = useState<Draft>();
-  const [failure, setFailure] = useState<unknown>();
-  const [isWriting, setIsWriting] = useState(false);
-  const runWrite = async (change: () => Promise<unknown>, onSuccess?: () => void): Promise<void> => {
-    setFailure(undefined);
-    setIsWriting(true);
-    try {
-      await change();
+  const [hasTypedNewValue, setHasTypedNewValue] = useState(false);
+  const { run, isWriting, failure, clearFailure } = useWrite();
+  useUnsavedText(draft !== undefined);
+  // Also rereads after a rejection, which means that the view is out of date.
+  const write = <Result,>(send: () => Promise<Result>, onSuccess?: (result: Result) => void): void =>
+    run(async () => {
+      const result = await send().catch((error: unknown) => {
+        void refresh();
+        throw error;
+      });
       await refresh();
-      onSuccess?.();
-    } catch (error) {
-      setFailure(error);
-    }
-    setIsWriting(false);
+      onSuccess?.(result);
+      onChange();
+    });
+  // Without the explicit `null`, a value that never expires would get its namespace's default TTL.
+  const put = (bytes: Uint8Array, like: ValueSeen, context: string): Promise<Written> =>
+    client.putRaw(name, bytes, mediaTypeOf(like), { expiresAt: like.expiresAt ?? null, context, ...IF_UNCHANGED });
+  const save = (bytes: Uint8Array): void => {
+    if (!draft || !found) return;
+    // Somebody who saves although the view shows that the key was deleted means to create it again.
+    const base = found.entry ? draft.baseEntry : { ...draft.baseEntry, context: found.context };
+    write(
+      async () => {
+        if (Date.parse(base.expiresAt ?? '') <= nodeNowMs()) throw new Error(EXPIRED_TEXT);
+        return put(bytes, base, base.context);
+      },
+      // What the user has typed meanwhile becomes a draft of the saved value.
+      ({ context, head }) =>
+        setDraft((now) =>
+          now && now.text !== draft.text ? { text: now.text, baseEntry: { ...base, context, head } } : undefined,
+        ),
+    );
   };
-  const entry = readResult?.entry;
+  const entry = found?.entry;
   // The user's draft is kept, whatever happens to the key meanwhile.
   const editedEntry = draft?.baseEntry ?? (entry?.siblings ? undefined : entry);
-  // Somebody who saves although the view shows that the key was deleted means to create it again.
-  const contextOfSave = (entry ? editedEntry?.context : readResult?.context) ?? '';
+  const mayReplace = may('write') && !draft;
   return (
     <article>
       <h2>
         <bdi class="key">{name}</bdi>
       </h2>
-      {!readResult && <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Reading…'}</p>}
-      {readResult && !entry && <p class="hint">This key has no value.</p>}
-      {readResult && !entry && !draft && may('write') && (
-        <NewKeyForm client={client} name={name} onCreated={(key) => void refresh().then(() => onChange(key))} />
-      )}
-      {/* Warns of deletes and field removals that had no effect, because a concurrent write won. */}
-      {overruledSentences(entry?.overruled, momentText).map((sentence) => (
-        <p key={sentence} class="warning">
-          {sentence}
-        </p>
-      ))}
-      {entry && !entry.siblings && (
-        <Ttl
-          expiresAt={entry.expiresAt}
-          // Disabled while editing: saving the draft would restore the TTL that the value was read with.
-          onChange={may('write') && !draft ? (seconds) => void runWrite(() => client.touch(name, seconds)) : undefined}
-        />
-      )}
-      {entry?.siblings && (
-        <Siblings
-          siblings={entry.siblings}
-          conflicts={entry.conflicts}
-          onCombine={may('write') && !draft ? (combination) => setDraft(draftOf(combination, entry)) : undefined}
-          onKeep={
-            may('write') && !draft
-              ? (keptSibling) =>
-                  void runWrite(
-                    () =>
-                      client.put(name, keptSibling.value, { ...keptAttributesOf(keptSibling), context: entry.context }),
-                    () => onChange(name),
-                  )
-              : undefined
-          }
-        />
-      )}
-      {draft?.unmergedPaths && <CombinationWarning unmergedPaths={draft.unmergedPaths} />}
-      {editedEntry && (
-        <Editor
-          entry={editedEntry}
-          draft={draft?.text}
-          // Not while saving: the watch can report the user's own save before the save's response arrives.
-          isOutdated={!isWriting && editedEntry.head.etag !== entry?.head.etag}
-          onDraft={(text) => {
-            setDraft(text === undefined ? undefined : { ...draft, text, baseEntry: editedEntry });
-            if (text === undefined) setFailure(undefined);
-          }}
-          onSave={
-            may('write')
-              ? (value) =>
-                  void runWrite(
-                    () => client.put(name, value, { ...keptAttributesOf(editedEntry), context: contextOfSave }),
-                    () => setDraft(undefined),
-                  )
-              : undefined
-          }
-        />
-      )}
+      <PolledView polled={polled} loading="Reading…">
+        {!entry && <p class="hint">This key has no value.</p>}
+        {(!entry || hasTypedNewValue) && mayReplace && (
+          <div onInput={() => setHasTypedNewValue(true)}>
+            <NewKeyForm
+              client={client}
+              name={name}
+              onCreated={(key) => {
+                setHasTypedNewValue(false);
+                void refresh().then(() => onCreated(key));
+              }}
+            />
+          </div>
+        )}
+        {/* Warns of deletes and field removals that had no effect, because a concurrent write won. */}
+        {overruledSentences(entry?.overruled, momentText).map((sentence) => (
+          <p key={sentence} class="warning">
+            {sentence}
+          </p>
+        ))}
+        {entry && !entry.siblings && (
+          <Ttl
+            expiresAt={entry.expiresAt}
+            // Disabled while editing, because the draft could not be saved after this change.
+            onChange={mayReplace ? (seconds) => write(() => client.touch(name, seconds)) : undefined}
+          />
+        )}
+        {entry?.siblings && (
+          <Siblings
+            siblings={entry.siblings}
+            conflicts={entry.conflicts}
+            onCombine={mayReplace ? (combination) => setDraft(draftOf(combination, entry)) : undefined}
+            onKeep={mayReplace ? (kept) => write(() => put(storedBytesOf(kept), kept, entry.context)) : undefined}
+          />
+        )}
+        {draft?.unmergedPaths && <CombinationWarning unmergedPaths={draft.unmergedPaths} />}
+        {editedEntry && (
+          <Editor
+            entry={editedEntry}
+            draft={draft?.text}
+            // Not while saving: the watch can report the user's own save before the save's response arrives.
+            isOutdated={!isWriting && editedEntry.head.etag !== entry?.head.etag}
+            isSaving={isWriting}
+            onDraft={(text) => {
+              setDraft(text === undefined ? undefined : { ...draft, text, baseEntry: editedEntry });
+              if (text === undefined) clearFailure();
+            }}
+            onSave={may('write') ? save : undefined}
+          />
+        )}
+      </PolledView>
       {failure !== undefined && <p class="failure">{failureText(failure)}</p>}
       {entry && may('delete') && (
-        <Deletion
-          onDelete={() =>
-            void runWrite(
-              () => client.delete(name, { context: entry.context }),
-              () => onChange(),
-            )
-          }
-        />
+        <Deletion onDelete={() => write(() => client.delete(name, { context: entry.context, ...IF_UNCHANGED }))} />
       )}
     </article>
   );
@@ -144,63 +159,6 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange }:
 
 function draftOf(combination: Combination, entry: ReadEntry): Draft {
   return { ...combination, baseEntry: { ...entry, expiresAt: latestExpiryOf(entry.siblings ?? [entry]) } };
-}
-
-/** Reads a key, and rereads it when it changes. A large value is never polled. */
-function useKey(
-  client: MeridianClient,
-  name: string,
-  isWatched: boolean,
-  changedAtMs: number | undefined,
-): Omit<Polled<Finding>, 'refreshSoon'> {
-  // A `Finding` is the result of a read. For a large value, polls return the cached result until the key changes.
-  const changeCount = useRef(0);
-  const largeValueCache = useRef<{ readonly found: Finding; readonly changes: number }>(undefined);
-  const readKey = useCallback(async () => {
-    const changeCountAtRead = changeCount.current;
-    if (largeValueCache.current?.changes === changeCountAtRead) return largeValueCache.current.found;
-    const found = await client.read(name);
-    largeValueCache.current =
-      found.entry && toShownValue(found.entry).bytes > SHOWN_LENGTH_MAX
-        ? { found, changes: changeCountAtRead }
-        : undefined;
-    return found;
-  }, [client, name]);
-  const { value, error, refresh, refreshSoon } = usePolling(
-    readKey,
-    isWatched ? WATCHED_POLL_INTERVAL_MS : POLL_INTERVAL_MS,
-  );
-  const readSoon = (): void => {
-    changeCount.current++;
-    refreshSoon(largeValueCache.current ? LARGE_PAUSE_MS : PAUSE_MS);
-  };
-  // Rereads when the watch starts, since it does not report earlier changes. If the watch was already running when
-  // this view opened, the first read is enough.
-  const wasWatched = useRef(isWatched);
-  useEffect(() => {
-    if (isWatched && !wasWatched.current) readSoon();
-    wasWatched.current = isWatched;
-  }, [isWatched]);
-  useEffect(() => {
-    if (changedAtMs !== undefined) readSoon();
-  }, [changedAtMs]);
-  const readNow = (): Promise<void> => {
-    changeCount.current++;
-    return refresh();
-  };
-  return { value, error, refresh: readNow };
-}
-
-/**
- * The attributes that an edited value keeps. Without the explicit `null`, a value that never expires
- * would get its namespace's default TTL.
- */
-function keptAttributesOf({
-  contentType,
-  encoding,
-  expiresAt,
-}: ValueSeen): Pick<ValueSeen, 'contentType' | 'encoding' | 'expiresAt'> {
-  return { ...(contentType && { contentType }), ...(encoding && { encoding }), expiresAt: expiresAt ?? null };
 }
 
 /** A delete button that asks for confirmation. */
@@ -212,15 +170,13 @@ function Deletion({ onDelete }: { readonly onDelete: () => void }): VNode {
         Delete this key
       </button>
     );
+  const remove = (): void => {
+    setIsConfirming(false);
+    onDelete();
+  };
   return (
-    <p class="buttons" role="alert">
+    <DeleteConfirmation onDelete={remove} onCancel={() => setIsConfirming(false)}>
       Delete this key in all regions?
-      <button type="button" class="danger" onClick={onDelete}>
-        Delete
-      </button>
-      <button type="button" onClick={() => setIsConfirming(false)}>
-        Cancel
-      </button>
-    </p>
+    </DeleteConfirmation>
   );
 }

@@ -5,6 +5,7 @@ import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
 import { type ConsoleLocation, formatUrlFragment } from '../console-location.ts';
+import { mayDiscardText } from '../unsaved-text.ts';
 import type { Navigate } from '../use-console-location.ts';
 import type { UserPermissions } from '../user-permissions.ts';
 import { KeyList, WatchStateIndicator } from './key-list.tsx';
@@ -63,14 +64,17 @@ function RegionKeys({
   /** What the detail pane shows: a key, or the form for a new key. */
   const paneContent = place.key === undefined ? (wantsNewKeyForm ? 'new' : undefined) : { key: place.key };
   const show = (key?: string, isNew = false): void => {
+    // Closing the form for a new key changes no URL, so `go` would not ask.
+    if (paneContent === 'new' && key === undefined && !isNew && !mayDiscardText()) return;
     setWantsNewKeyForm(isNew);
-    go({ ...place, key });
+    if (key !== place.key) go({ ...place, key });
   };
+  const onOwnWrite = (): void => setOwnChanges((count) => count + 1);
   const fragmentAtRender = location.hash;
-  const onOwnWrite = (key?: string): void => {
+  const onCreated = (key: string): void => {
     // A write can complete after the user has navigated elsewhere. In that case, do not navigate back to its key.
     if (location.hash === fragmentAtRender) show(key);
-    setOwnChanges((count) => count + 1);
+    onOwnWrite();
   };
   const linkTo = (key: string): string => formatUrlFragment({ ...place, key });
   // Deleting by prefix is not offered for a list that is filtered by conflicts or by a pattern, because such a list
@@ -120,7 +124,7 @@ function RegionKeys({
           </button>
         )}
       </form>
-      {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={() => onOwnWrite()} />}
+      {mayDeleteAll && <PrefixDeletion key={prefix} client={client} prefix={prefix} onDeleted={onOwnWrite} />}
       <WatchStateIndicator liveness={changes.watchState} />
       <div class="columns">
         <div class="list">
@@ -139,7 +143,7 @@ function RegionKeys({
           {paneContent === undefined && listing.value?.items.length !== 0 && (
             <p class="hint nothing">Choose a key to see its value.</p>
           )}
-          {paneContent === 'new' && <NewKeyForm client={client} onCreated={onOwnWrite} />}
+          {paneContent === 'new' && <NewKeyForm client={client} onCreated={onCreated} />}
           {typeof paneContent === 'object' && (
             <KeyView
               key={`${namespace}/${paneContent.key}`}
@@ -149,6 +153,7 @@ function RegionKeys({
               changedAtMs={changes.changedAtMsByKey.get(paneContent.key)}
               may={(verb) => permissions.may(verb, namespace, paneContent.key)}
               onChange={onOwnWrite}
+              onCreated={onCreated}
             />
           )}
           {typeof paneContent === 'object' && mayInspect(permissions, namespace, paneContent.key) && (

@@ -1,10 +1,12 @@
 // The form for creating a key.
 
 import type { MeridianClient } from '@meridian/client/client';
-import { parseExact } from '@meridian/client/exact-json';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
+import { useUnsavedText } from '../unsaved-text.ts';
+import { compactJson } from './json-layout.ts';
+import { useWrite } from './use-write.ts';
 import { findJsonProblem } from './value-text.ts';
 
 interface NewKeyProps {
@@ -19,29 +21,25 @@ export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode
   const [text, setText] = useState('');
   const [ttl, setTtl] = useState('');
   const [type, setType] = useState('JSON or text');
-  const [failure, setFailure] = useState('');
+  const { run, isWriting, failure } = useWrite();
+  const markSaved = useUnsavedText(text !== '');
   const create = async (): Promise<void> => {
     // What begins like JSON is probably meant as JSON, so its mistakes are reported.
     const isJson = type === 'JSON or text' && (/^\s*[[{"]/.test(text) || findJsonProblem(text) === undefined);
     const problem = isJson ? findJsonProblem(text) : undefined;
-    if (problem !== undefined) {
-      setFailure(`${problem}. To store it as it is, choose the type Text.`);
-      return;
-    }
+    if (problem !== undefined) throw new Error(`${problem}. To store it as it is, choose the type Text.`);
     const options = ttl === '' ? {} : { ttlSeconds: Number(ttl) };
     await (isJson
-      ? client.create(key, parseExact(text), options)
-      : client.createRaw(key, new TextEncoder().encode(text), 'text/plain; charset=utf-8', options)
-    ).then(
-      () => onCreated(key),
-      (error: unknown) => setFailure(failureText(error)),
-    );
+      ? client.createText(key, compactJson(text), options)
+      : client.createRaw(key, new TextEncoder().encode(text), 'text/plain; charset=utf-8', options));
+    markSaved();
+    onCreated(key);
   };
   return (
     <form
       onSubmit={(event) => {
         event.preventDefault();
-        void create();
+        run(create);
       }}
     >
       <h2>New key</h2>
@@ -65,6 +63,7 @@ export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode
       <textarea
         aria-label="Value"
         rows={8}
+        readOnly={isWriting}
         spellcheck={false}
         value={text}
         onInput={({ currentTarget }) => setText(currentTarget.value)}
@@ -79,9 +78,9 @@ export function NewKeyForm({ client, name = '', onCreated }: NewKeyProps): VNode
           onInput={({ currentTarget }) => setTtl(currentTarget.value)}
         />
       </label>
-      {failure !== '' && <p class="failure">{failure}</p>}
+      {failure !== undefined && <p class="failure">{failureText(failure)}</p>}
       <p class="buttons">
-        <button type="submit" class="main">
+        <button type="submit" class="main" disabled={isWriting}>
           Create
         </button>
       </p>

@@ -3,6 +3,7 @@ import { plural } from '@meridian/client/reports/figures';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { failureText } from '../failure.ts';
+import { DeleteConfirmation } from './confirmation.tsx';
 
 interface PrefixDeletionProps {
   readonly client: MeridianClient;
@@ -44,15 +45,9 @@ export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProp
   if (step === 'counting') return <p class="hint">Counting…</p>;
   if ('deleted' in step) return <p class="hint">Deleting… {plural(step.deleted, 'key')} so far.</p>;
   return (
-    <p class="buttons" role="alert">
-      Delete {plural(step.found, 'key')} in all regions? This has no undo, unlike{' '}
-      <code>meridian delete --prefix --save</code>.
-      <button type="button" class="danger" onClick={remove}>
-        Delete
-      </button>
-      <button type="button" onClick={() => setStep('offered')}>
-        Cancel
-      </button>
-    </p>
+    <DeleteConfirmation onDelete={remove} onCancel={() => setStep('offered')}>
+      Delete {plural(step.found, 'key')} with the prefix <bdi class="prefix-name">{prefix}</bdi> in all regions?{' '}
+      <b>This has no undo</b>, unlike <code>meridian delete --prefix --save</code>.
+    </DeleteConfirmation>
   );
 }

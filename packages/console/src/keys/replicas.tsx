@@ -15,7 +15,8 @@ import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { VNode } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { failureText } from '../failure.ts';
+import { nodeNowMs } from '../node-clock.ts';
+import { PolledView } from '../polled-view.tsx';
 import { Rings } from '../ring/rings.tsx';
 import { usePolling } from '../use-polling.ts';
 import type { Region } from './regions.tsx';
@@ -53,24 +54,23 @@ export function Replicas({ connection, namespace, name, showsHashRings, otherReg
   return (
     <aside class="inspection" aria-label="Replicas">
       <h2>Replicas {inspection && <span class="hint">of partition {inspection.partition}</span>}</h2>
-      {error !== undefined && <p class="failure">{failureText(error)}</p>}
-      {error === undefined && (
-        <p class="hint">{inspection ? verdictOf(inspection.replicas) : 'Asking the replicas…'}</p>
-      )}
-      <ul class={error === undefined ? 'replicas' : 'replicas old'}>
-        {inspection?.replicas.map(({ store, region, state, problem, copy }) => (
-          <li key={store} aria-label={store}>
-            <h3>
-              {region} <span class={`badge ${BADGES[state]}`}>{state}</span>
-            </h3>
-            <p class="hint">{store}</p>
-            {copy && <Contents copy={copy} all={inspection.replicas} />}
-            {problem !== null && (
-              <p class="hint">{copy ? `This page queried the replica directly, because ${problem}.` : problem}</p>
-            )}
-          </li>
-        ))}
-      </ul>
+      <PolledView polled={{ value: inspection, error }} loading="Asking the replicas…">
+        <p class="hint">{inspection && verdictOf(inspection.replicas)}</p>
+        <ul class="replicas">
+          {inspection?.replicas.map(({ store, region, state, problem, copy }) => (
+            <li key={store} aria-label={store}>
+              <h3>
+                {region} <span class={`badge ${BADGES[state]}`}>{state}</span>
+              </h3>
+              <p class="hint">{store}</p>
+              {copy && <Contents copy={copy} all={inspection.replicas} />}
+              {problem !== null && (
+                <p class="hint">{copy ? `This page queried the replica directly, because ${problem}.` : problem}</p>
+              )}
+            </li>
+          ))}
+        </ul>
+      </PolledView>
       {inspection && showsHashRings && (
         <Rings connection={connection} namespace={namespace} partition={inspection.partition} />
       )}
@@ -132,7 +132,7 @@ function Contents({ copy, all }: { readonly copy: Copy; readonly all: readonly R
           </samp>
           <p class="hint">
             {bytesText(bytes)}
-            {encoding === 'base64' && ', as base64'} · TTL: {ttlText(expiresAt, Date.now())}
+            {encoding === 'base64' && ', as base64'} · TTL: {ttlText(expiresAt, nodeNowMs())}
           </p>
         </div>
       ))}

@@ -70,15 +70,9 @@ function withoutComma(line: string): string {
 
 /**
  * The warning shown before the user saves a merge of siblings. `unmergedPaths` has the paths of the fields that could
- * not be merged. An empty path means the entire value.
+ * not be merged.
  */
 export function CombinationWarning({ unmergedPaths }: Pick<Combination, 'unmergedPaths'>): VNode {
-  if (unmergedPaths.some((path) => path.length === 0))
-    return (
-      <p class="warning">
-        The concurrent values cannot be combined, so the editor shows the winning value. Saving replaces all of them.
-      </p>
-    );
   return (
     <p class="conflicts">
       This combines all concurrent values, so it may bring back what one writer removed.{' '}

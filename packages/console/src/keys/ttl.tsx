@@ -4,6 +4,7 @@ import { momentText } from '@meridian/client/reports/figures';
 import { ttlText } from '@meridian/client/reports/inspection';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { nodeNowMs } from '../node-clock.ts';
 
 const UNIT_SECONDS = { seconds: 1, minutes: 60, hours: 3_600, days: 86_400 } as const;
 type Unit = keyof typeof UNIT_SECONDS;
@@ -37,14 +38,14 @@ export function Ttl({ expiresAt, onChange }: TtlProps): VNode {
   );
 }
 
-/** Returns the current time, and re-renders the component every second. */
+/** Returns the node's time, and re-renders the component every second. */
 function useNowMs(): number {
   const [, setTicks] = useState(0);
   useEffect(() => {
     const timer = setInterval(() => setTicks((ticks) => ticks + 1), 1_000);
     return () => clearInterval(timer);
   }, []);
-  return Date.now();
+  return nodeNowMs();
 }
 
 export function TimeLeft({ expiresAt }: { readonly expiresAt: string }): VNode {

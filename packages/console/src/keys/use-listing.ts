@@ -18,6 +18,8 @@ const SEARCH = { pageSize: 200, everyMs: 10_000, pauseMs: 10_000 };
 export interface Listing extends Polled<TreePage> {
   /** The region that served the listing. */
   readonly region: string | undefined;
+  /** Whether keys are filtered, so that a short list may still be incomplete. */
+  readonly isSearch: boolean;
   /** Shows one more page. */
   readonly loadMore: () => Promise<void>;
 }
@@ -34,7 +36,8 @@ export interface ListingQuery extends Search {
  */
 export function useListing(client: MeridianClient, query: ListingQuery, changes: Changes): Listing {
   const { prefix, matches, isOnlyConflicts: conflicts, withSizes: sizes } = query;
-  const { pageSize, everyMs, pauseMs } = conflicts || matches ? SEARCH : LIST;
+  const isSearch = Boolean(conflicts || matches);
+  const { pageSize, everyMs, pauseMs } = isSearch ? SEARCH : LIST;
   const listState = useMemo<{ pages: number; region?: string | undefined }>(
     () => ({ pages: 1 }),
     [client, prefix, matches, conflicts],
@@ -48,7 +51,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
       return conflicts ? { ...page, items: page.items.map((item) => ({ ...item, conflict: true })) } : page;
     };
     return loadFirstPages(
-      (from) => (conflicts || matches ? fetchMatchingKeys(list, matches, from) : fetchTreePage(list, prefix, from)),
+      (from) => (isSearch ? fetchMatchingKeys(list, matches, from) : fetchTreePage(list, prefix, from)),
       listState.pages,
     );
   }, [listState, sizes]);
@@ -66,7 +69,7 @@ export function useListing(client: MeridianClient, query: ListingQuery, changes:
     listState.pages++;
     return refresh();
   };
-  return { ...listing, loadMore, region: listState.region };
+  return { ...listing, loadMore, isSearch, region: listState.region };
 }
 
 async function loadFirstPages(load: (from?: ResumePosition) => Promise<TreePage>, count: number): Promise<TreePage> {

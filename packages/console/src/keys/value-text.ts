@@ -1,9 +1,9 @@
 // Converts values to the text that the console shows, and validates edited text.
 
 import type { ValueSeen } from '@meridian/client/api/types';
-import { jsonText } from '@meridian/client/arguments/json-text';
 import { collectionKindOf, textOf } from '@meridian/client/arguments/values';
-import { indentJson } from './json-layout.ts';
+import { compactJson, indentJson } from './json-layout.ts';
+import { storedJsonOf } from './stored-json.ts';
 
 /** How a value is shown, and whether it can be edited as text. */
 export interface ShownValue {
@@ -27,20 +27,48 @@ export function toShownValue(storedValue: ValueSeen): ShownValue {
     const text = hexDump(bytes.subarray(0, BYTES_SHOWN));
     return { kind: 'bytes', text, bytes: bytes.length, isWhole: bytes.length <= BYTES_SHOWN };
   }
-  const json = jsonText(storedValue.value);
-  const text = json.length > SHOWN_LENGTH_MAX ? json : indentJson(json);
+  const json = storedJsonOf(storedValue);
+  const text = isIndentedForDisplay(json) ? indentJson(json) : json;
   return { kind: 'json', text, bytes: new Blob([json]).size, isWhole: true };
+}
+
+/** JSON that has whitespace of its own is shown as it is stored, so that a save keeps that whitespace. */
+function isIndentedForDisplay(json: string): boolean {
+  return json.length <= SHOWN_LENGTH_MAX && compactJson(json) === json;
+}
+
+/** A text area turns every line break into LF, so the others can be restored only if all are CR LF. */
+export function hasMixedLineBreaks({ text }: ShownValue): boolean {
+  return text.includes('\r') && /\r(?!\n)|(?<!\r)\n/.test(text);
+}
+
+export function isEditable(shown: ShownValue): boolean {
+  return shown.kind !== 'bytes' && shown.text.length <= SHOWN_LENGTH_MAX && !hasMixedLineBreaks(shown);
+}
+
+/** Undoes what showing `storedValue` in a text area did to its layout, so that only the user's changes remain. */
+export function editedBytesOf(draft: string, storedValue: ValueSeen): Uint8Array {
+  const { kind, text } = toShownValue(storedValue);
+  if (kind === 'json' && isIndentedForDisplay(storedJsonOf(storedValue))) return encode(compactJson(draft));
+  return encode(text.includes('\r\n') ? draft.replace(/\r?\n/g, '\r\n') : draft);
+}
+
+export function storedBytesOf(storedValue: ValueSeen): Uint8Array<ArrayBuffer> {
+  if (storedValue.encoding === 'base64') return bytesOf(String(storedValue.value));
+  return encode(textOf(storedValue) ?? storedJsonOf(storedValue));
+}
+
+export function mediaTypeOf({ contentType }: ValueSeen): string {
+  return contentType ?? 'application/json';
 }
 
 /** The value as a file. */
 export function toDownloadBlob(storedValue: ValueSeen): Blob {
-  const text = textOf(storedValue);
-  const type = storedValue.contentType ?? 'application/json';
-  if (text !== undefined) return new Blob([text], { type });
-  return new Blob(
-    [storedValue.encoding === 'base64' ? bytesOf(String(storedValue.value)) : jsonText(storedValue.value)],
-    { type },
-  );
+  return new Blob([storedBytesOf(storedValue)], { type: mediaTypeOf(storedValue) });
+}
+
+function encode(text: string): Uint8Array<ArrayBuffer> {
+  return new TextEncoder().encode(text);
 }
 
 /** Why a text is not valid JSON, or `undefined` if it is. */

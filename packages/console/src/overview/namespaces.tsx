@@ -41,9 +41,12 @@ export function Namespaces({ namespaces, health, onOpen }: NamespacesProps): VNo
                 </td>
                 <td>{mode ?? 'eventual'}</td>
                 <td>
-                  {placementText(namespace)}
+                  {placementText(namespace)}{' '}
                   {namespace.residency && (
-                    <span class="badge" title="Its replicas, backups and caches may be only in these regions.">
+                    <span
+                      class="badge residency"
+                      title="Its replicas, backups and caches may be only in these regions."
+                    >
                       residency: {namespace.residency.join(', ')}
                     </span>
                   )}

@@ -8,6 +8,8 @@ import type { Connection } from '../connection.ts';
 import { failureText, isForbiddenOrUnsupported } from '../failure.ts';
 import { Charts } from '../history/charts.tsx';
 import { Events } from '../history/events.tsx';
+import { nodeNowMs } from '../node-clock.ts';
+import { PolledView } from '../polled-view.tsx';
 import { RingSection } from '../ring/ring-section.tsx';
 import { usePolling } from '../use-polling.ts';
 import { assessAvailability, type RequestAvailability } from './abilities.ts';
@@ -40,13 +42,15 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   const loadCluster = useCallback(() => fetchCluster(connection, mayCut), [connection, mayCut]);
   const { value: cluster, error, refresh } = usePolling(loadCluster, STATUS_POLL_MS);
   const loadHistory = useCallback(() => connection.client().history(), [connection]);
-  const { value: history } = usePolling(loadHistory, HISTORY_POLL_MS);
+  const { value: history, error: historyError } = usePolling(loadHistory, HISTORY_POLL_MS);
+  // If the status fails too, the headline says so for the whole page.
+  const polledHistory = { value: history, error: error ? undefined : historyError };
   const [failure, setFailure] = useState('');
   if (!cluster) return <p class={error ? 'summary bad' : 'summary'}>{error ? failureText(error) : 'Loading…'}</p>;
   const { health, regions, wan } = cluster;
   const links = deriveRegionLinks(regions, health.region, wan);
   const unstyled = (_style: string, text: string): string => text;
-  const warnings = [...attentionLines({ health, regions }, Date.now(), unstyled), ...accessLines(health, unstyled)];
+  const warnings = [...attentionLines({ health, regions }, nodeNowMs(), unstyled), ...accessLines(health, unstyled)];
   // Which kinds of request still work while some stores are unavailable.
   const abilities = error ? [] : assessAvailability(regions, namespaces, health.region);
   const hasProblems = regions.some(({ nodes }) => nodes.some(({ problems }) => problems.length > 0));
@@ -66,10 +70,11 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
   };
   return (
     <>
-      <Headline {...summary} />
+      {/* Nothing above the map may change its height in the demo, or a second click would miss. */}
+      <div class={wan ? 'headline steady' : 'headline'}>
+        <Headline {...summary} />
+      </div>
       <div class={error ? 'old' : ''}>
-        {abilities.length > 0 && <Abilities abilities={abilities} node={health.node} hasProblems={hasProblems} />}
-        {warnings.length > 0 && <Warnings lines={warnings} layout={health.layout} />}
         <WorldMap
           regions={regions}
           links={links}
@@ -91,10 +96,16 @@ export function Overview({ connection, namespaces, mayCut, onOpen }: OverviewPro
           <p class="hint">This is a demo: click a link to cut it, or a region to isolate it. Click again to heal.</p>
         )}
         {failure !== '' && <p class="failure">{failure}</p>}
-        {history && <Charts history={history} />}
+        {abilities.length > 0 && <Abilities abilities={abilities} node={health.node} hasProblems={hasProblems} />}
+        {warnings.length > 0 && <Warnings lines={warnings} layout={health.layout} />}
+        <PolledView polled={polledHistory}>{history && <Charts history={history} />}</PolledView>
         <Nodes regions={regions} node={health.node} />
         <RingSection connection={connection} namespaces={namespaces} layout={health.layout} />
-        {history && <Events history={history} />}
+        {history && (
+          <PolledView polled={polledHistory}>
+            <Events history={history} />
+          </PolledView>
+        )}
         <Namespaces namespaces={namespaces} health={health} onOpen={onOpen} />
       </div>
     </>

@@ -83,5 +83,5 @@ function captionOf({ name, reachable, lagMs, nodes }: RegionStatus, here: string
   if (!reachable) return 'unreachable';
   const reachableCount = nodes.filter((node) => node.reachable).length;
   if (reachableCount < nodes.length) return `${reachableCount} of ${nodes.length} nodes`;
-  return lagMs === 0 ? 'up to date' : '';
+  return nodes.every(isWell) ? 'connected' : 'has a problem';
 }

@@ -33,7 +33,7 @@ describe('the summary', () => {
   it('says that all is well', () => {
     expect(summary(region('us'), region('eu'), region('ap'))).toEqual({
       tone: 'good',
-      text: 'Healthy: 3 regions are connected and up to date.',
+      text: 'Healthy: 3 regions are connected.',
       detail: 'Seen from us-1 in us.',
     });
   });
@@ -41,7 +41,7 @@ describe('the summary', () => {
   it('says less if there are warnings below it', () => {
     const textOf = (regions: readonly RegionStatus[], hasWarnings: boolean) =>
       summarizeCluster(regions, [], HERE, hasWarnings).text;
-    expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected and up to date.');
+    expect(textOf([region('us'), region('eu')], true)).toBe('2 regions are connected.');
     expect([true, false].map((hasWarnings) => textOf([region('us')], hasWarnings))).toEqual([
       'All nodes are responding.',
       'Healthy: all nodes are responding.',
@@ -81,6 +81,21 @@ describe('the summary', () => {
     const regions = [region('us', ['eu-1', 'ap-1']), region('eu', [], AWAY), region('ap', [], AWAY)];
     expect(deriveRegionLinks(regions, 'us').map(({ state }) => state)).toEqual(['silent', 'silent', 'unknown']);
     expect(summary(...regions).text).toBe('us cannot reach any other region.');
+  });
+
+  it('names a store that does not respond, although its node does', () => {
+    expect(summary(region('us'), region('eu', [], { keys: null }))).toMatchObject({
+      tone: 'warn',
+      text: 'The store eu-1 is not responding.',
+    });
+  });
+
+  it('names a full link between two other regions', () => {
+    const eu = region('eu');
+    const nodes = eu.nodes.map((node) => ({ ...node, troubledLinks: [{ to: 'ap-1', fullForSeconds: 19, via: null }] }));
+    expect(summary(region('us'), { ...eu, nodes }, region('ap')).text).toBe(
+      'The link between eu and ap is full, so changes wait.',
+    );
   });
 
   it('names a region that is late although it is connected', () => {

@@ -1,6 +1,7 @@
 // Builds the overview's headline, which summarizes the cluster's health.
 
-import type { Health, RegionStatus } from '@meridian/client/api/types';
+import type { Health, NodeStatus, RegionStatus } from '@meridian/client/api/types';
+import { isWell, isWithoutStore } from '@meridian/client/reports/attention';
 import { durationText } from '@meridian/client/reports/figures';
 import { isRegionUnresponsive, isRelayed, type Link } from './links.ts';
 
@@ -17,7 +18,8 @@ const LAG_MS_MIN = 1_000;
 
 /**
  * Summarizes the cluster's state as seen by `node`. If `hasWarnings` is set, the page lists warnings below the
- * summary, so the summary does not call the cluster healthy.
+ * summary, so the summary does not call the cluster healthy. It never calls a region up to date, because a node knows
+ * only the lag of its own changes.
  */
 export function summarizeCluster(
   regions: readonly RegionStatus[],
@@ -25,9 +27,7 @@ export function summarizeCluster(
   { node, region: here }: Pick<Health, 'node' | 'region'>,
   hasWarnings = false,
 ): Summary {
-  const [slowestRegion] = regions
-    .filter(({ name }) => name !== here)
-    .toSorted((one, other) => lagOf(other) - lagOf(one));
+  const [slowestRegion] = regions.toSorted((one, other) => lagOf(other) - lagOf(one));
   const isBehind = slowestRegion !== undefined && lagOf(slowestRegion) >= LAG_MS_MIN;
   const detail = isBehind
     ? `Changes from ${here} have waited for ${durationText(lagOf(slowestRegion))} to reach ${slowestRegion.name}.`
@@ -36,8 +36,15 @@ export function summarizeCluster(
   if (outage) return { tone: 'bad', text: outage.text, detail: [outage.doubt, detail].join(' ').trim() };
   const down = regions.flatMap(({ nodes }) => nodes.filter(({ reachable }) => !reachable)).map(({ name }) => name);
   if (down.length > 0) return { tone: 'warn', text: notRespondingText(down), detail };
+  const unwell = regions.flatMap(({ nodes }) => nodes.filter((one) => !isWell(one)));
+  if (unwell.length > 0) return { tone: 'warn', text: problemText(unwell), detail };
   if (isBehind)
     return { tone: 'warn', text: `All regions are connected, but ${slowestRegion.name} is behind.`, detail };
+  const saturated = links.find(({ isSaturated }) => isSaturated);
+  if (saturated) {
+    const [one, other] = saturated.ends;
+    return { tone: 'warn', text: `The link between ${one.name} and ${other.name} is full, so changes wait.`, detail };
+  }
   const relayed = links.filter(isRelayed);
   if (relayed.length > 0) return { tone: 'warn', text: relayText(relayed), detail };
   return { tone: 'good', text: healthyText(regions, hasWarnings), detail };
@@ -80,9 +87,15 @@ function notRespondingText(names: readonly string[]): string {
   return `${listText(names)} ${names.length === 1 ? 'is' : 'are'} not responding.`;
 }
 
+function problemText(nodes: readonly NodeStatus[]): string {
+  const stores = [...new Set(nodes.filter(isWithoutStore).map(({ store }) => store))];
+  if (stores.length > 0) return `The ${stores.length === 1 ? 'store' : 'stores'} ${notRespondingText(stores)}`;
+  return `${listText(nodes.map(({ name }) => name))} ${nodes.length === 1 ? 'has a problem' : 'have problems'}.`;
+}
+
 function healthyText({ length }: readonly RegionStatus[], hasWarnings: boolean): string {
   if (length === 1) return hasWarnings ? 'All nodes are responding.' : 'Healthy: all nodes are responding.';
-  return `${hasWarnings ? '' : 'Healthy: '}${length} regions are connected and up to date.`;
+  return `${hasWarnings ? '' : 'Healthy: '}${length} regions are connected.`;
 }
 
 function lagOf({ lagMs }: RegionStatus): number {

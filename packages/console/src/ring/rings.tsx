@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useCallback, useMemo } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
-import { failureText } from '../failure.ts';
+import { PolledView } from '../polled-view.tsx';
 import { usePolling } from '../use-polling.ts';
 import { RegionRing } from './region-ring.tsx';
 
@@ -29,6 +29,9 @@ export function Rings({ connection, namespace, partition, isChanging }: RingsPro
       )),
     [value, partition],
   );
-  if (!rings) return <p class={error ? 'failure' : 'hint'}>{error ? failureText(error) : 'Loading…'}</p>;
-  return <div class={error ? 'rings old' : 'rings'}>{rings}</div>;
+  return (
+    <PolledView polled={{ value, error }}>
+      <div class="rings">{rings}</div>
+    </PolledView>
+  );
 }

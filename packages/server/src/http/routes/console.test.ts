@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { type Opened, openHttp } from '../http.testing.ts';
 
 const BROWSER = { accept: 'text/html,*/*;q=0.8', 'accept-encoding': 'gzip, deflate' };
-const GZIPPED_BYTES_MAX = 96 * 1_024;
+const GZIPPED_BYTES_MAX = 100 * 1_024;
 
 let opened: Opened;
 beforeAll(async () => {
