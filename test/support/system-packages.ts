@@ -24,6 +24,7 @@ const PROGRAMS = {
   curl: { debian: ['curl'] },
   etcd: { debian: ['etcd-server'], conda: 'etcd' },
   faketime: { debian: ['faketime'], mustBeInstalled: true, needsLinux: true },
+  'firefox-esr': { debian: ['firefox-esr'], mustBeInstalled: true },
   go: { debian: ['golang-go'] },
   haproxy: { debian: ['haproxy'] },
   ip: { debian: ['iproute2'], needsLinux: true },
