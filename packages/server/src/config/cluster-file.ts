@@ -11,7 +11,7 @@ import { ClusterDocument } from './cluster-schema.ts';
 import { computeFileDigests, type FileDigests } from './file-digests.ts';
 import { parseLimitsSection } from './limits-section.ts';
 import { estimatedRttMs, indexByLinkName, linkName, measuredRttMs } from './measured-regions.ts';
-import { readConfiguredFile } from './read-file.ts';
+import { readConfiguredText } from './read-file.ts';
 import { findSchemaViolation } from './schema-problem.ts';
 import { SettingError } from './setting-error.ts';
 import { checkStoreHistory } from './store-history.ts';
@@ -93,7 +93,7 @@ export interface ClusterFile {
 
 /** @throws SettingError with a one-line message, if the file is missing, unreadable or invalid */
 export function readClusterFile(path: string): ClusterFile {
-  return parseClusterFile(path, readConfiguredFile(path, 'there is no such cluster file').toString());
+  return parseClusterFile(path, readConfiguredText(path, 'there is no such cluster file'));
 }
 
 /** Like `readClusterFile`, for a text that was already read. Its paths are relative to the directory of `path`. */

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { getCACertificates, rootCertificates, setDefaultCACertificates } from 'node:tls';
 import { afterAll, expect, it } from 'vitest';
 import { ignoredDotenvVariables, loadDotenvFile } from './dotenv-file.ts';
 
@@ -32,6 +33,26 @@ it('leaves a variable of the environment as it is', () => {
 
 it.each(['set MERIDIAN_NODE=a', '$env:MERIDIAN_NODE = "a"', 'MERIDIAN_NODE a'])('rejects the line %s', (line) => {
   expect(() => load(line)).toThrow('.env: write the line of MERIDIAN_NODE as NAME=value');
+});
+
+it('rejects bytes that are not text', () => {
+  expect(() => load(Buffer.from(TEXT, 'latin1'))).toThrow('.env: expected text in UTF-8, found other bytes');
+});
+
+it('trusts all certificates of NODE_EXTRA_CA_CERTS, besides those that were trusted before', () => {
+  const before = getCACertificates();
+  writeFileSync(join(directory, 'ca.pem'), rootCertificates.slice(1, 3).join('\n'));
+  try {
+    setDefaultCACertificates(rootCertificates.slice(0, 1));
+    load('NODE_EXTRA_CA_CERTS=ca.pem');
+    expect(getCACertificates()).toHaveLength(3);
+  } finally {
+    setDefaultCACertificates(before);
+  }
+});
+
+it.each(['none.pem', '.env'])('rejects NODE_EXTRA_CA_CERTS=%s', (file) => {
+  expect(() => load(`NODE_EXTRA_CA_CERTS=${file}`)).toThrow('NODE_EXTRA_CA_CERTS');
 });
 
 it('names a missing file', () => expect(() => loadDotenvFile('none.env', directory, {})).toThrow(/^none\.env: /));

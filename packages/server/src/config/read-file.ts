@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { decodeText } from './decode-text.ts';
 import { SettingError } from './setting-error.ts';
 
 /**
@@ -12,6 +13,11 @@ export function readConfiguredFile(path: string, messageIfMissing: string): Buff
     const code = (error as NodeJS.ErrnoException).code;
     throw new SettingError(path, code === 'ENOENT' ? messageIfMissing : describeReadError(code));
   }
+}
+
+/** Like `readConfiguredFile`, and also throws if the file is not text. */
+export function readConfiguredText(path: string, messageIfMissing: string): string {
+  return decodeText(path, readConfiguredFile(path, messageIfMissing));
 }
 
 /** Explains why a file cannot be read, with advice for two errors that are common when mounting it into a container. */

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { didYouMeanSuffix, findClosestWord } from '@meridian/core/base/nearest';
+import { decodeText } from './decode-text.ts';
 import { describeReadError } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 import {
@@ -135,11 +136,13 @@ function checkKeys(path: string, values: Readonly<Record<string, unknown>>): voi
 }
 
 function readText(path: string, displayPath: string, mustExist: boolean): string | undefined {
+  let bytes: Buffer;
   try {
-    return readFileSync(path, 'utf8');
+    bytes = readFileSync(path);
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' && !mustExist) return undefined;
     throw new SettingError(displayPath, code === 'ENOENT' ? 'there is no such settings file' : describeReadError(code));
   }
+  return decodeText(displayPath, bytes);
 }

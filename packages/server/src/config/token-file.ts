@@ -3,7 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isBearerToken } from '@meridian/core/base/bearer-token';
 import { filePermissionWarnings } from './private-file.ts';
-import { readConfiguredFile } from './read-file.ts';
+import { readConfiguredText } from './read-file.ts';
 import { SettingError } from './setting-error.ts';
 
 const TOKEN_BYTES = 32;
@@ -18,18 +18,9 @@ export interface TokenFile {
 
 /** @throws SettingError if the file is missing or unreadable, or holds anything but one token */
 export function readTokenFile(path: string): TokenFile {
-  const token = readTokenText(path);
+  const token = readConfiguredText(path, 'there is no such token file').trim();
   if (!isBearerToken(token)) throw new SettingError(path, 'expected a file with one token, and nothing else');
   return { token, warnings: path.startsWith(MOUNTED_SECRETS) ? [] : filePermissionWarnings(path) };
-}
-
-/**
- * Removes white space, byte order marks, and the zero bytes of UTF-16, in which PowerShell writes files. Tokens are
- * ASCII, so nothing else changes.
- */
-function readTokenText(path: string): string {
-  const text = readConfiguredFile(path, 'there is no such token file').toString('latin1').replaceAll('\0', '');
-  return text.replace(/^(?:\xef\xbb\xbf|\xff\xfe|\xfe\xff)/, '').trim();
 }
 
 export function newToken(): string {

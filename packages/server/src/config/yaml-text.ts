@@ -2,11 +2,11 @@ import { parseDocument } from 'yaml';
 import { SettingError } from './setting-error.ts';
 
 /**
- * Parses a YAML file.
+ * Parses a YAML file. It may have merge keys (`<<`), as Compose files do.
  * @throws SettingError with a one-line message, if the file is invalid or its aliases expand too much
  */
 export function parseYaml(path: string, text: string): unknown {
-  const document = parseDocument(text, { prettyErrors: true, uniqueKeys: true });
+  const document = parseDocument(text, { prettyErrors: true, uniqueKeys: true, merge: true });
   const [failure] = document.errors;
   if (failure?.code === 'MULTIPLE_DOCS')
     throw new SettingError(

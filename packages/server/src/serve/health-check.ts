@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import type { ClusterDocument } from '../config/cluster-schema.ts';
-import { readConfiguredFile } from '../config/read-file.ts';
+import { readConfiguredText } from '../config/read-file.ts';
 import { readSettings, type SettingSources } from '../config/read-settings.ts';
 import { NODE_SETTINGS } from '../config/settings.ts';
 import { tlsSettings } from '../config/tls-settings.ts';
@@ -27,7 +27,7 @@ export async function checkHealth(probe: string, sources: Omit<SettingSources, '
 
 /** The node has already validated the file. Validating it again with `readClusterFile` would cost more than everything else. */
 function addressInFile(path: string, name: string | undefined): string {
-  const text = readConfiguredFile(path, 'there is no such cluster file').toString();
+  const text = readConfiguredText(path, 'there is no such cluster file');
   const document = parseYaml(path, text) as Partial<ClusterDocument> | null;
   const nodes = document?.regions?.flatMap((region) => region.nodes) ?? [];
   const node = name === undefined && nodes.length === 1 ? nodes[0] : nodes.find((one) => one.name === name);

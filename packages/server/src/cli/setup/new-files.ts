@@ -3,7 +3,7 @@
 
 import { type Dirent, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { readConfiguredFile } from '../../config/read-file.ts';
+import { readConfiguredText } from '../../config/read-file.ts';
 import { SettingError } from '../../config/setting-error.ts';
 
 /** The names of the files in a cluster directory. */
@@ -58,9 +58,7 @@ export type ReadInDirectory = (path: string) => string | undefined;
 
 export function createFileReader(directory: string): ReadInDirectory {
   return (path) =>
-    existsSync(join(directory, path))
-      ? readConfiguredFile(join(directory, path), 'there is no such file').toString()
-      : undefined;
+    existsSync(join(directory, path)) ? readConfiguredText(join(directory, path), 'there is no such file') : undefined;
 }
 
 export function listNodeDirectories(directory: string): readonly string[] {
