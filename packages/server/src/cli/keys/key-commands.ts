@@ -43,7 +43,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .argument('[VALUE]', 'the value, or - to read it from stdin')
       .summary('write a value')
       .description(
-        'Writes a value. VALUE is stored as JSON if it is valid JSON, and as text otherwise. A file with other content is stored as bytes.',
+        'Writes a value. VALUE is stored as JSON if it is valid JSON, and as text otherwise. A file or stdin keeps its exact bytes, except that a number from stdin is trimmed. JSON with a byte order mark is stored as text.',
       ),
   )
     .option('--file <FILE>', 'read the value from a file')

@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import { MeridianRequestError } from '@meridian/client/api/errors';
 import type { Written } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
+import { JSON_MEDIA } from '@meridian/core/base/media-types';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { SettingError } from '../../config/setting-error.ts';
 import { LARGEST_VALUE_BYTES } from '../../config/settings.ts';
@@ -20,11 +21,8 @@ import { type ConditionFlags, parseConditionFlags } from './condition-flags.ts';
 import { unquotedEtag } from './entity-tag.ts';
 import { printReceipt } from './receipt.ts';
 
-/**
- * The maximum input that is read. The node's configured limit is unknown here, so this is the highest possible limit,
- * plus a margin for whitespace around JSON, which is not stored.
- */
-const INPUT_BYTES_MAX = LARGEST_VALUE_BYTES + 64 * 1024;
+const TEXT_MEDIA = 'text/plain;charset=utf-8';
+const BYTE_ORDER_MARK_START = 0xef;
 
 interface PutFlags extends ClientFlags, ConditionFlags {
   readonly file?: string;
@@ -79,17 +77,24 @@ function storedForm(
   { file, type }: PutFlags,
   argument: string | undefined,
 ): { readonly json: string } | { readonly type: string } {
-  const isJson = type === undefined || type === 'application/json';
-  const json = isJson ? jsonText(bytes) : undefined;
+  const isFile = file !== undefined || argument === '-';
+  const json = type === undefined || type === JSON_MEDIA ? jsonText(bytes) : undefined;
+  // A file keeps its bytes, including those that an envelope would drop. JSON cannot have a byte order mark, so a file
+  // with one is text, unless `--type` asks for JSON.
+  if (isFile && json !== undefined && Buffer.byteLength(json) < bytes.length) {
+    // With the line break of `echo 5`, the number could not be incremented.
+    if (argument === '-' && /^-?\d/.test(json)) return { json };
+    if (bytes[0] !== BYTE_ORDER_MARK_START) return { type: JSON_MEDIA };
+    if (type === undefined) return { type: TEXT_MEDIA };
+  }
   if (json !== undefined) return { json };
-  if (type === 'application/json')
+  if (type === JSON_MEDIA)
     throw new CommandFailure(
       EXIT.usage,
       'The value is not valid JSON, but --type is application/json. Correct the value, or choose another --type.',
     );
   if (type !== undefined) return { type };
-  const isFile = file !== undefined || argument === '-';
-  return { type: isFile && !isText(bytes) ? 'application/octet-stream' : 'text/plain;charset=utf-8' };
+  return { type: isFile && !isText(bytes) ? 'application/octet-stream' : TEXT_MEDIA };
 }
 
 async function readValueBytes(
@@ -102,7 +107,8 @@ async function readValueBytes(
   }
   if (value !== undefined && value !== '-') return new TextEncoder().encode(value);
   const content = flags.file === undefined ? stdin : createReadStream(resolve(directory, flags.file));
-  const bytes = await readInput(flags.file ?? 'stdin', content, INPUT_BYTES_MAX);
+  // The node's configured limit is unknown here, so the input is read up to the highest possible one.
+  const bytes = await readInput(flags.file ?? 'stdin', content, LARGEST_VALUE_BYTES);
   if (bytes) return bytes;
   const detail = `The value has more than ${LARGEST_VALUE_BYTES} bytes, which no node accepts. Nothing was sent. Split the value across several keys.`;
   throw new MeridianRequestError(413, 'VALUE_TOO_LARGE', detail, { bytesMax: LARGEST_VALUE_BYTES });
