@@ -28,7 +28,6 @@ const PROGRAMS = {
   go: { debian: ['golang-go'] },
   haproxy: { debian: ['haproxy'] },
   ip: { debian: ['iproute2'], needsLinux: true },
-  jq: { debian: ['jq'], conda: 'jq' },
   nginx: { debian: ['nginx'] },
   pgbouncer: { debian: ['pgbouncer'] },
   'prometheus-redis-exporter': { debian: ['prometheus-redis-exporter'] },

@@ -186,5 +186,6 @@ exempt:
     - server/src/main.ts
   read only by the process that wrote it:
     - server/src/adapters/postgres/server-setup-monitor.ts
+    - server/src/cli/transfer/staged-rows.ts
     - server/src/observability/log.ts
     - server/src/restore/merge/row-table.ts

@@ -153,5 +153,5 @@ function undoCommand(path: string, flags: DeletePrefixFlags, dependencies: Depen
   const destination = settingsFor(['endpoint', 'namespace'], flags, dependencies);
   // To `import`, `--prefix` means a text to prepend to each key.
   const importFlags = { ...flags, ...destination, prefix: undefined, ifAbsent: true };
-  return `meridian import ${quoteForShell(path)}${flagsText(importFlags, dependencies.env, 'another file')}`;
+  return `meridian import ${quoteForShell(path)}${flagsText(importFlags, dependencies.env)}`;
 }

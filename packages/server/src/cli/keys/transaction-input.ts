@@ -1,17 +1,15 @@
 // Reads and validates the operations that `meridian transaction` takes from a file or from stdin.
 
+import { decodeText } from '../../config/decode-text.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { parseObject } from '../input/json-object.ts';
 import { readInput } from '../input/read-input.ts';
 import { splitJsonValues } from '../transfer/formats/json-texts.ts';
-import { decodeTextStream, detectEncoding, INVALID_BYTE_MARKER } from '../transfer/formats/text-encoding.ts';
 import { type ImportSource, openImportSource } from '../transfer/source.ts';
 
 /** Prevents a file that was specified by mistake from exhausting memory. The limit is far above what a node accepts. */
 const INPUT_BYTES_MAX = 32 * 1024 * 1024;
-/** How many bytes at the start of the input are used to detect its encoding. */
-const HEAD_BYTES = 1_024;
 const EXAMPLE = '{"op":"put","key":"a","value":1}';
 
 export interface InputOperation {
@@ -52,14 +50,10 @@ export async function readTransaction(file: string | undefined, dependencies: De
   return { operations: items.map((item) => operationOf(item, name)), forUpdate: body?.fields.forUpdate === true };
 }
 
-async function readText({ name, content }: ImportSource): Promise<string> {
-  const bytes = await readInput(name, content, INPUT_BYTES_MAX);
+async function readText({ name, read }: ImportSource): Promise<string> {
+  const bytes = await readInput(name, read(), INPUT_BYTES_MAX);
   if (!bytes) throw new SettingError(name, 'too large for one transaction; split it into several transactions');
-  let text = '';
-  for await (const part of decodeTextStream([bytes], detectEncoding(bytes.subarray(0, HEAD_BYTES), undefined)))
-    text += part;
-  if (text.includes(INVALID_BYTE_MARKER)) throw new SettingError(name, 'expected text in UTF-8, found other bytes');
-  return text;
+  return decodeText(name, bytes);
 }
 
 async function parseItems(json: string, firstLine: number, name: string): Promise<readonly Item[]> {

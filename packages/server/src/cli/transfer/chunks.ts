@@ -5,8 +5,8 @@ export type PositionedRow = InputPosition & ImportRow;
 
 export interface ImportChunk {
   readonly rows: readonly PositionedRow[];
-  /** The number of source bytes read when the chunk was complete. */
-  readonly sourceBytesRead: number;
+  /** How much of the source was read when the chunk was complete, for the progress display. */
+  readonly amountRead: number;
 }
 
 export const CHUNK_ROWS_MAX = 500;
@@ -19,14 +19,14 @@ export const CHUNK_BYTES_MAX = 1024 * 1024;
  */
 export async function* groupIntoChunks(
   inputRows: AsyncIterable<ReadRow>,
-  bytesRead: () => number,
+  amountRead: () => number,
   onBadRow: (badRow: BadRow) => void | Promise<void>,
 ): AsyncGenerator<ImportChunk, void, void> {
   let rows: PositionedRow[] = [];
   let keys = new Set<string>();
   let size = 0;
   const finishChunk = (): ImportChunk => {
-    const chunk = { rows, sourceBytesRead: bytesRead() };
+    const chunk = { rows, amountRead: amountRead() };
     [rows, keys, size] = [[], new Set(), 0];
     return chunk;
   };

@@ -18,17 +18,18 @@ const FILES_MAX = 100;
 
 /**
  * Opens the file specified by `--errors`.
- * @throws SettingError if it is the file being imported, which opening for writing would truncate
+ * @throws SettingError if it is a file being imported, which opening for writing would truncate
  */
 export async function openFailedRowsFile(
   name: string,
-  { fileStats }: ImportSource,
+  sources: readonly ImportSource[],
   { workingDirectory: directory }: Dependencies,
 ): Promise<FailedRowsFile> {
   const path = resolve(directory, name);
   const existingFile = statSync(path, { throwIfNoEntry: false });
-  if (existingFile && fileStats?.isFile() && existingFile.ino === fileStats.ino && existingFile.dev === fileStats.dev)
-    throw new SettingError('--errors', 'expected a file other than the one being imported');
+  const isSameFile = ({ fileStats }: ImportSource) =>
+    fileStats?.isFile() && existingFile?.ino === fileStats.ino && existingFile.dev === fileStats.dev;
+  if (sources.some(isSameFile)) throw new SettingError('--errors', 'expected a file other than the one being imported');
   return { name, stream: await openForWriting(path, name) };
 }
 

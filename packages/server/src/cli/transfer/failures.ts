@@ -1,13 +1,21 @@
 import { finished } from 'node:stream/promises';
 import { print } from '../output/print.ts';
 import type { FailedRowsFile } from './failed-file.ts';
-import type { InputPosition } from './row.ts';
+import type { BadRow, InputPosition } from './row.ts';
 
 /** Only the first failures are printed. The file has all of them. */
 const FAILURES_SHOWN_MAX = 5;
 
 /** Prints a human-readable line, or with `--json` the fields. */
 export type PrintNotice = (line: string, fields?: object) => Promise<void>;
+
+/** The position of a failed row, and the format of the text that is saved for it. */
+type Origin = InputPosition & Pick<BadRow, 'format'>;
+
+/** Such as "line 3, item 2". */
+export function positionText({ file, line, item }: InputPosition): string {
+  return [file, line && `line ${line}`, item && `item ${item}`].filter(Boolean).join(', ');
+}
 
 /** Counts, reports and saves the rows that an import could not write. */
 export class Failures {
@@ -40,21 +48,25 @@ export class Failures {
   }
 
   /** Counts and saves a row, and prints the reason. */
-  async saveAndReport(position: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
+  async saveAndReport(position: Origin, code: string, detail: string, row: string | undefined): Promise<void> {
     await this.save(position, code, detail, row);
     if (++this.#reportedCount > FAILURES_SHOWN_MAX) return;
-    const { line, item } = position;
-    const where = `line ${line}${item === undefined ? '' : `, item ${item}`}`;
-    await this.#printNotice(`${where}: ${detail} (${code})`, { line, item, code, detail });
+    const { file, line, item } = position;
+    await this.#printNotice(`${positionText(position)}: ${detail} (${code})`, { file, line, item, code, detail });
     if (this.#reportedCount < FAILURES_SHOWN_MAX || this.#file) return;
     await this.#printNotice('Further failed rows are counted, but not shown. To see them all, add --errors FILE.');
   }
 
   /** Counts a row, and appends it to the file if there is one. Prints nothing. */
-  async save({ line, item }: InputPosition, code: string, detail: string, row: string | undefined): Promise<void> {
+  async save(
+    { file, line, item, format }: Origin,
+    code: string,
+    detail: string,
+    row: string | undefined,
+  ): Promise<void> {
     this.count++;
-    const file = await this.#file;
-    if (file) await print(file.stream, `${JSON.stringify({ line, item, code, detail, row })}\n`);
+    const output = await this.#file;
+    if (output) await print(output.stream, `${JSON.stringify({ file, line, item, format, code, detail, row })}\n`);
   }
 
   async close(): Promise<void> {

@@ -3,7 +3,6 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PassThrough } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import iconv from 'iconv-lite';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -86,7 +85,9 @@ describe('import reads the same from CSV', () => {
     ['with a byte-order mark, as Excel saves it', `\ufeff${CSV.replaceAll('\n', '\r\n')}`],
     ['in UTF-16', utf16(CSV)],
     ['in UTF-16 with the upper byte first', utf16(CSV).swap16()],
-    ['in UTF-16 without a mark', utf16(CSV, '')],
+    ['in UTF-16 without a mark, if a flag names it', utf16(CSV, ''), '--encoding', 'utf-16le'],
+    ['in UTF-32, if a flag names it', iconv.encode(CSV, 'utf-32'), '--encoding', 'utf-32'],
+    ['with a byte-order mark, whatever a flag names', utf16(CSV), '--encoding', 'windows-1252'],
     ['in Windows-1252, if a flag names it', iconv.encode(CSV, 'windows-1252'), '--encoding', 'windows-1252'],
     ['in Windows-1252 by another name', iconv.encode(CSV, 'windows-1252'), '--encoding', 'latin1'],
     ['in the code page of DOS', iconv.encode(CSV, 'cp850'), '--encoding', 'cp850'],
@@ -160,7 +161,7 @@ describe('import of CSV', () => {
     expect((await importing(text, '--detect-types', '--value', 'size')).err).not.toContain('stay text');
   });
 
-  it('looks at all rows of a file for its types, and at the beginning of a pipe', async () => {
+  it('looks at all rows for the types, also in a pipe', async () => {
     // The beginning is measured in bytes, so long keys fill it with few rows.
     const words = Array.from({ length: 200 }, (_, at) => `${at === 0 ? 'w0' : `w${at}`.padEnd(600, '-')},90210\n`).join(
       '',
@@ -169,9 +170,9 @@ describe('import of CSV', () => {
     await importing(gzipSync(text), '--detect-types');
     expect(await stored()).toMatchObject({ w0: '90210', last: '07030' });
     const env = { MERIDIAN_ENDPOINT: node.endpoint };
-    const { err } = await runCommand(['import', '--detect-types'], { stdin: text, env });
-    expect(err).toContain('Numeric columns are detected from the first rows only');
-    expect(await stored()).toMatchObject({ w0: [90210], last: '07030' });
+    await node.reset();
+    await runCommand(['import', '--detect-types'], { stdin: text, env });
+    expect(await stored()).toMatchObject({ w0: '90210', last: '07030' });
   });
 
   it('reads the columns that flags name', async () => {
@@ -196,9 +197,7 @@ describe('import of CSV', () => {
 
   it('prints how it read the file', async () => {
     const { err } = await importing('id;name\n1;Tea', '--key', 'id');
-    expect(err).toContain('in is read as CSV with the separator ";", in utf-8. Key: "id". Value: an object of "name".');
-    const wrongFlag = await importing('key,value\na,Zoë', '--encoding', 'windows-1252');
-    expect(wrongFlag.err).toContain('in looks like UTF-8');
+    expect(err).toContain('in is read as CSV with the separator ";". Key: "id". Value: an object of "name".');
   });
 
   it('reports bad rows with their lines, and writes the others', async () => {
@@ -232,38 +231,20 @@ describe('import of CSV', () => {
     ]);
   });
 
-  it('skips a row with an invalid byte if the others are UTF-8', async () => {
-    const text = Buffer.from('key,value\na,Zoë\nb,?\nc,Łódź\n');
-    text[text.indexOf('?')] = 0xe9;
-    const { code, err } = await importing(text);
-    expect(code).toBe(1);
-    expect(err).toContain('line 3: The row has bytes that are not valid text.');
-    expect(await stored()).toEqual({ a: 'Zoë', c: 'Łódź' });
-  });
-});
-
-describe('import from a pipe that stays open', () => {
-  const env = () => ({ MERIDIAN_ENDPOINT: node.endpoint });
-
-  it('writes the complete batches that arrived', async () => {
-    const stdin = new PassThrough();
-    const importing = runCommand(['import'], { stdin, env: env() });
-    for (let at = 0; at <= 500; at++) stdin.write(`{"key":"k${at}","value":1}\n`);
-    await expect.poll(async () => (await node.values()).size).toBe(500);
-    stdin.end();
-    expect((await importing).code).toBe(0);
-    expect((await node.values()).size).toBe(501);
+  it('stores JSON only from a column that has nothing else', async () => {
+    await importing('id,source,tags\n1,[1],[1]\n2,[a],\n3,,{}\n', '--key', 'id');
+    expect(await stored()).toEqual({
+      1: [{ source: '[1]', tags: [1] }],
+      2: [{ source: '[a]', tags: '' }],
+      3: [{ source: '', tags: {} }],
+    });
   });
 
-  it.each([
-    ['the format is not supported', 'PK\x03\x04'.padEnd(70_000, '\0'), 2],
-    ['the namespace is gone', `key,value\n${Array.from({ length: 9_000 }, (_, at) => `k${at},1\n`).join('')}`, 3],
-  ])('ends at once if %s', async (_name, content, code) => {
-    node.intercept = () => ({ status: 404, body: { code: 'NAMESPACE_NOT_FOUND', detail: 'It was dropped.' } });
-    const stdin = new PassThrough();
-    stdin.write(content);
-    expect((await runCommand(['import'], { stdin, env: env() })).code).toBe(code);
-    expect(stdin.destroyed).toBe(true);
+  it('keeps columns that share a name, and a column named all', async () => {
+    await importing('id,Why?,Why?,Why? 2,all\n1,a,b,c,d\n', '--key', 'id', '--value', 'all');
+    expect(await stored()).toEqual({ 1: [{ 'Why?': 'a', 'Why? 3': 'b', 'Why? 2': 'c', all: 'd' }] });
+    await importing('id,value,all\n1,a,b\n', '--key', 'id', '--value', 'ALL');
+    expect(await stored()).toEqual({ 1: 'b' });
   });
 });
 
@@ -337,23 +318,27 @@ describe('import rejects', () => {
     expect(err).toContain('in is incomplete');
   });
 
+  it('a file with one invalid byte, however late, before the first write', async () => {
+    const rows = Array.from({ length: 600 }, (_, at) => `k${at},${'é'.repeat(300)}\n`).join('');
+    const { code, err } = await importing(Buffer.concat([Buffer.from(`key,value\n${rows}z,`), Buffer.of(0xe9)]));
+    expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining('in: expected text in UTF-8') });
+    expect(node.requests).toEqual([]);
+  });
+
+  it('an object whose list has an element per line, and imports none of the elements', async () => {
+    const { code } = await importing('{"features":[{"id":1},\n{"id":2},\n{"id":3}]}\n', '--key', 'id');
+    expect([code, await stored()]).toEqual([1, {}]);
+  });
+
   it.each<[string, string | Uint8Array, string]>([
-    ['an Excel workbook', 'PK\x03\x04\x14\0\0\0[Content_Types].xml\0xl/workbook.xml', 'is an Excel workbook'],
-    ['a zip archive', 'PK\x03\x04\x14\0\0\0data.csv\0', 'unzip -p in | meridian import'],
-    ['a PDF', '%PDF-1.7\n1 0 obj', 'is a PDF'],
-    ['a Parquet file', 'PAR1\x15\x04\0\0', 'is a Parquet file'],
-    ['an SQLite database', 'SQLite format 3\0', 'is an SQLite database'],
-    ['a bzip2 file', 'BZh91AY&SY', 'bzcat in | meridian import'],
-    ['an HTML page', '\n<!DOCTYPE html><html>', 'is an HTML page'],
-    ['an SQL script', '-- dump\nCREATE TABLE kv (k text);', 'is an SQL script'],
-    ['a program', Buffer.from([0x7f, 0x45, 0x4c, 0x46, 2, 1, 1, 0, 0, 0, 3, 0]), 'is a binary file'],
+    ['an Excel workbook', 'PK\x03\x04\x14\0\0\0[Content_Types].xml\0xl/workbook.xml', 'Save a workbook as'],
+    ['UTF-16 without a mark', utf16('key,value\na,1', ''), '--encoding utf-16le'],
+    ['an HTML page', '\n<!DOCTYPE html><html>', 'neither JSON nor a CSV header'],
     ['text without columns', 'a: 1\nb: 2\n', 'begins with "a: 1"'],
     ['a comment above JSON', '// made by us\n[{"key":"a","value":1}]', 'The first line, "// made by us"'],
-    ['one object that is not a row', '{"a":1,"b":2}', "jq -c 'to_entries[]'"],
-    ['an object with a list of rows', '{"items":[{"key":"a","value":1}]}', `jq -c '.["items"][]'`],
     ['lines that are quoted as a whole', '"key,value"\n"a,1"\n', 'Each line is one cell in quotes'],
-    ['two columns with the same name', 'key,a,a\n1,2,3', 'two columns "a"'],
-    ['text in another encoding', iconv.encode('key,value\na,1\nb,Zoë', 'latin1'), 'Line 3 is not in utf-8'],
+    ['two columns for the value', 'key,value,value\n1,2,3', 'two columns "value"'],
+    ['text in another encoding', iconv.encode('key,value\na,1\nb,Zoë', 'latin1'), '--encoding windows-1252'],
   ])('%s, and says what is wrong', async (_name, content, problem) => {
     const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content;
     for (const file of [bytes, gzipSync(bytes)]) {

@@ -37,6 +37,9 @@ export interface ServerImportFlags extends ClientFlags, ConfirmFlags {
 const FILE_ONLY_FLAGS = {
   key: '--key',
   value: '--value',
+  format: '--format',
+  lastWins: '--last-wins',
+  ttlAttribute: '--ttl-attribute',
   separator: '--separator',
   encoding: '--encoding',
   detectTypes: '--detect-types',

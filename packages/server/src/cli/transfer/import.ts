@@ -17,40 +17,45 @@ import { groupIntoChunks, type ImportChunk } from './chunks.ts';
 import { createFailedRowsFile, openFailedRowsFile } from './failed-file.ts';
 import { INVALID_ROW } from './failed-row.ts';
 import { Failures, type PrintNotice } from './failures.ts';
-import { type FormatFlags, readRows } from './formats/read-rows.ts';
-import { addFlagsToSuggestion, flagsText } from './import-command.ts';
+import type { FormatFlags } from './formats/read-rows.ts';
+import { flagsText } from './import-command.ts';
 import type { ServerImportFlags } from './import-server.ts';
 import { startProgress, type TransferProgress } from './progress.ts';
-import type { ReadRow } from './row.ts';
 import { formatImportRow } from './row.ts';
 import { NOT_SENT, type SendState, sendChunk } from './send-chunk.ts';
-import { openImportSource } from './source.ts';
+import { type ImportSource, openImportSource } from './source.ts';
+import { stageInput } from './stage-input.ts';
+import { StagedRows } from './staged-rows.ts';
 
 interface ImportFlags extends ServerImportFlags, FormatFlags {
   readonly errors?: string;
   readonly inFlight?: string;
   readonly ifAbsent?: boolean;
+  readonly lastWins?: boolean;
 }
 
 interface Reporters {
   readonly progress: TransferProgress;
   readonly failures: Failures;
   readonly say: PrintNotice;
+  readonly startedMs: number;
 }
 
 export async function importRows(
-  file: string | undefined,
+  files: readonly string[],
   flags: ImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
   const inFlightMax = parseInFlightMax(flags);
-  if (file !== undefined && /^(?:rediss?(?:\+cluster)?|etcds?):/.test(file)) {
+  const server = files.find((file) => /^(?:rediss?(?:\+cluster)?|etcds?):/.test(file));
+  if (server !== undefined) {
+    if (files.length > 1) throw new CommandFailure(EXIT.usage, 'Import one server at a time, and no files with it.');
     if (flags.ifAbsent)
       throw new SettingError('--if-absent', 'applies only to an import from a file, not from a server');
-    return (await import('./import-server.ts')).importServer(file, inFlightMax, flags, dependencies);
+    return (await import('./import-server.ts')).importServer(server, inFlightMax, flags, dependencies);
   }
   // Reject anything that looks like a server address, because a "no such file" message would echo its password.
-  if (file !== undefined && /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file))
+  if (files.some((file) => /^(?:[a-z+]+:\/\/|[\w.-]+:\d+$|[\w.-]*:.*@)/i.test(file)))
     throw new CommandFailure(
       EXIT.usage,
       'The import source is not supported. Name a file, or a server as redis://HOST:PORT or etcd://HOST:PORT.',
@@ -64,53 +69,35 @@ export async function importRows(
     );
   if (serverOnlyFlag)
     throw new SettingError(serverOnlyFlag, 'applies only to an import from a server, not from a file');
-  const source = await openImportSource(file, dependencies);
-  try {
-    await withClient(flags, dependencies, async (client) => {
-      const withUserFlags = (advice: string) =>
-        addFlagsToSuggestion(advice, flagsText(flags, dependencies.env, 'same file'));
-      const { rows, notes } = await readRows(source, flags).catch((error: unknown) => {
-        throw error instanceof CommandFailure
-          ? new CommandFailure(error.exitCode, withUserFlags(error.message))
-          : error;
-      });
-      const errorsFile =
-        flags.errors === undefined ? undefined : await openFailedRowsFile(flags.errors, source, dependencies);
-      for (const note of notes) await printNotice(dependencies.stderr, note, flags);
-      const progress = startProgress(dependencies, 'import', source.sizeBytes, flags);
-      const say: PrintNotice = (line, fields) =>
-        progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
-      const failures = new Failures(errorsFile, () => createFailedRowsFile(source, dependencies), say);
-      const chunks = groupIntoChunks(withWarningsPrinted(rows, say), source.bytesRead, (badRow) =>
-        failures.saveAndReport(badRow, INVALID_ROW, withUserFlags(badRow.problem), badRow.text),
-      );
-      await sendAll(
-        client,
-        chunks,
-        { ...initialState(say), inFlightMax, ifAbsent: flags.ifAbsent },
-        { progress, failures, say },
-        flags,
-        dependencies,
-      );
-    });
-  } finally {
-    source.close();
-  }
+  const sources = await Promise.all(
+    (files.length > 0 ? files : ['-']).map((file) => openImportSource(file, dependencies)),
+  );
+  await withClient(flags, dependencies, (client) => importFiles(client, sources, inFlightMax, flags, dependencies));
 }
 
-/** A file may have millions of distinct column names. */
-const WARNINGS_MAX = 5;
-
-async function* withWarningsPrinted(rows: AsyncIterable<ReadRow>, say: PrintNotice): AsyncGenerator<ReadRow> {
-  const printed = new Set<string>();
-  for await (const row of rows) {
-    const warning = 'warning' in row ? row.warning : undefined;
-    if (warning !== undefined && !printed.has(warning) && printed.size < WARNINGS_MAX) {
-      printed.add(warning);
-      await say(warning);
-    }
-    yield row;
-  }
+async function importFiles(
+  client: MeridianClient,
+  sources: readonly ImportSource[],
+  inFlightMax: number,
+  flags: ImportFlags,
+  dependencies: Dependencies,
+): Promise<void> {
+  const startedMs = performance.now();
+  using staged = new StagedRows(flags.lastWins === true);
+  await stageInput(sources, staged, flags, dependencies);
+  const errorsFile =
+    flags.errors === undefined ? undefined : await openFailedRowsFile(flags.errors, sources, dependencies);
+  const progress = startProgress(dependencies, 'import', staged.count(), flags);
+  const say: PrintNotice = (line, fields) =>
+    progress.whileHidden(() => printNotice(dependencies.stderr, line, flags, fields));
+  const failures = new Failures(errorsFile, () => createFailedRowsFile(sources[0] as ImportSource, dependencies), say);
+  const chunks = groupIntoChunks(
+    staged.rows(),
+    () => staged.takenCount,
+    (badRow) => failures.saveAndReport(badRow, INVALID_ROW, badRow.problem, badRow.text),
+  );
+  const sendState = { ...initialState(say), inFlightMax, ifAbsent: flags.ifAbsent };
+  await sendAll(client, chunks, sendState, { progress, failures, say, startedMs }, flags, dependencies);
 }
 
 /** The initial state of an import, with a handler that notifies the user once if a rate limit slows the import down. */
@@ -136,17 +123,16 @@ async function sendAll(
   flags: ImportFlags,
   dependencies: Dependencies,
 ): Promise<void> {
-  const { progress, failures } = reporters;
-  const startedMs = performance.now();
+  const { progress, failures, startedMs } = reporters;
   const kept = new KeyTally();
-  const sendOne = async ({ rows, sourceBytesRead: inputBytesRead }: ImportChunk): Promise<void> => {
+  const sendOne = async ({ rows, amountRead }: ImportChunk): Promise<void> => {
     const failed = await sendChunk(client, rows, sendState);
     if (failed.some(({ isTemporary }) => isTemporary)) await failures.ensureFile();
     for (const { row, code, detail } of failed) {
       if (code === 'KEY_EXISTS') kept.add(row.key);
       await failures[code === 'KEY_EXISTS' ? 'save' : 'saveAndReport'](row, code, detail, formatImportRow(row));
     }
-    progress.update(inputBytesRead, sendState.written);
+    progress.update(amountRead, sendState.written);
   };
   let fatalFailure: SendFailure<ImportChunk> | undefined;
   let isComplete = false;
@@ -154,19 +140,14 @@ async function sendAll(
     fatalFailure = await sendChunks(chunks, {
       send: sendOne,
       inFlightMax: () => sendState.inFlightMax,
-      mustFollow: sharesKey,
+      // No key occurs twice, so the order of the chunks does not matter.
+      mustFollow: () => false,
     });
     isComplete = !fatalFailure;
     // After a fatal error, save the remaining rows to a file. If nothing was written, only `--errors` asks for that,
     // because the input can be imported again as it is.
     if (fatalFailure && (sendState.written > 0 || flags.errors !== undefined))
-      await saveUnwrittenRows(
-        fatalFailure,
-        chunks,
-        sendState,
-        reporters,
-        flagsText(flags, dependencies.env, 'another file'),
-      );
+      await saveUnwrittenRows(fatalFailure, chunks, sendState, reporters, flagsText(flags, dependencies.env));
   } finally {
     progress.stop();
     await failures.close();
@@ -176,12 +157,6 @@ async function sendAll(
   }
   if (fatalFailure) throw fatalFailure.error;
   if (failures.count > 0) throw new CommandFailure(EXIT.failed);
-}
-
-/** Chunks that share a key are written in input order, so that the key's last row wins. */
-function sharesKey(chunk: ImportChunk, others: readonly ImportChunk[]): boolean {
-  const keys = new Set(others.flatMap(({ rows }) => rows.map(({ key }) => key)));
-  return chunk.rows.some(({ key }) => keys.has(key));
 }
 
 /** Saves the rows that were not written, so that they can be imported later. */
@@ -198,7 +173,7 @@ async function saveUnwrittenRows(
   await say(`The import stops here. The rows that are left go to ${file.name}: import it to continue, with ${command}`);
   const save = async (chunk: ImportChunk): Promise<void> => {
     for (const row of chunk.rows) await failures.save(row, NOT_SENT, errorLine(error), formatImportRow(row));
-    progress.update(chunk.sourceBytesRead, written);
+    progress.update(chunk.amountRead, written);
   };
   for (const chunk of unwritten) await save(chunk);
   for await (const chunk of chunks) await save(chunk);
@@ -224,7 +199,6 @@ async function printSummary(
   const notes = [
     `imported ${plural(written, 'row')} in ${durationText(Math.round(tookMs))}`,
     `${countText(perSecond)}/s`,
-    // This count lets the user notice accidental duplicate keys.
     ...(replaced > 0 ? [`${countText(replaced)} replaced a value`] : []),
     ...(expired > 0 ? [`${countText(expired)} left out as expired`] : []),
     ...(failed > 0 ? [`${countText(failed)} failed${failedFile === undefined ? '' : ` (see ${failedFile})`}`] : []),

@@ -143,16 +143,17 @@ describe('an import that has to stop', () => {
 });
 
 it('an import that stops keeps every row that it has not written, for the command that it names', async () => {
-  // A key that comes again begins a new batch.
-  writeFileSync(join(directory, 'in'), [1, 2, 3, 4, 5].map((value) => `{"key":"a","value":${value}}\n`).join(''));
+  // Each row is too large to share a batch.
+  const padding = ' '.repeat(600_000);
+  writeFileSync(join(directory, 'in'), [1, 2, 3, 4, 5].map((n) => `{"key":"k${n}","value":${n}${padding}}\n`).join(''));
   node.intercept = (_method, _url, body) =>
-    body.includes('"value":2') ? { status: 401, body: { code: 'UNAUTHENTICATED' } } : undefined;
+    !body.includes('"value":1') ? { status: 401, body: { code: 'UNAUTHENTICATED' } } : undefined;
   const { out, err } = await meridian('import', 'in', '--prefix', 'p:', '--errors', 'rest', '--json');
   expect(JSON.parse(out)).toMatchObject({ written: 1, failed: 4, failedFile: 'rest' });
   expect(err).toContain(`meridian import rest --endpoint ${node.endpoint} --prefix p: --in-flight 4"`);
   node.intercept = () => undefined;
   await meridian('import', 'rest', '--prefix', 'p:');
-  expect((await node.values()).get('p:a')?.bytes.toString()).toBe('5');
+  expect((await node.values()).get('p:k5')?.bytes.toString().trim()).toBe('5');
 });
 
 it('an import says only once that a limit slows it down', async () => {

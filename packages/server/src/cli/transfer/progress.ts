@@ -21,22 +21,30 @@ const LINE_EVERY_MS = 5_000;
 /**
  * Shows the progress of a transfer: a bar on a terminal, and otherwise a line every five seconds.
  * `label` is a word such as "import". `total` can be bytes or keys, and is `undefined` if the size is unknown.
+ * `unit` names what the second argument of `update` counts.
  */
 export function startProgress(
   { stderr, signals }: Pick<Dependencies, 'stderr' | 'signals'>,
   label: string,
   total: number | undefined,
   flags: { readonly json?: boolean } = {},
+  unit = 'rows',
 ): TransferProgress {
-  return stderr.isTTY ? startBar(stderr, signals, label, total) : startLines(stderr, label, total, flags);
+  return stderr.isTTY ? startBar(stderr, signals, label, total, unit) : startLines(stderr, label, total, unit, flags);
 }
 
-function startBar(output: Output, signals: SignalSource, label: string, total: number | undefined): TransferProgress {
+function startBar(
+  output: Output,
+  signals: SignalSource,
+  label: string,
+  total: number | undefined,
+  unit: string,
+): TransferProgress {
   const startedMs = performance.now();
   const format =
     total === undefined
-      ? `${label} {rows} rows · {rate}/s · {elapsed}`
-      : `${label} {bar} {percentage}% · {rows} rows · {rate}/s · {left} left`;
+      ? `${label} {rows} ${unit} · {rate}/s · {elapsed}`
+      : `${label} {bar} {percentage}% · {rows} ${unit} · {rate}/s · {left} left`;
   // `single` is the bar itself. `release` removes the signal handlers that `createSignalSafeBar` installed for it.
   const { single, release } = createSignalSafeBar(output, signals, format);
   const computeBarFields = (done: number, rows: number) => {
@@ -82,6 +90,7 @@ function startLines(
   output: Output,
   label: string,
   total: number | undefined,
+  unit: string,
   flags: { readonly json?: boolean },
 ): TransferProgress {
   const startedMs = performance.now();
@@ -95,7 +104,7 @@ function startLines(
       lastPrintedMs = nowMs;
       const percentText = total && maxDone < total ? ` (${Math.floor((maxDone * 100) / total)}%)` : '';
       const rate = countText((rows * 1_000) / (nowMs - startedMs));
-      void printNotice(output, `${label} ${countText(rows)} rows${percentText}, ${rate}/s`, flags);
+      void printNotice(output, `${label} ${countText(rows)} ${unit}${percentText}, ${rate}/s`, flags);
     },
     whileHidden: (write) => write(),
     stop: () => {},

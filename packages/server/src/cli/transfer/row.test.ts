@@ -4,15 +4,20 @@ import { parseRowTtl } from './row-ttl.ts';
 
 it.each([
   ['a key that comes twice', '{"key":"x","value":1,"key":"a"}', {}, 1],
-  ['a value in the field "ttl"', '{"id":"a","ttl":5}', { key: 'id', value: 'ttl' }, 5],
-  ['a time that may be about anything', '{"id":"a","n":1,"expiresAt":"x"}', { key: 'id', value: 'n' }, 1],
+  ['a value in the field "ttl"', '{"id":"a","ttl":5}', { key: ['id'], value: 'ttl' }, 5],
+  ['a time that may be about anything', '{"id":"a","n":1,"expiresAt":"x"}', { key: ['id'], value: 'n' }, 1],
   [
     'fields like those of a failed row',
     String.raw`{"code":"a","row":"{\"key\":"}`,
-    { key: 'code' },
+    { key: ['code'] },
     { row: '{"key":' },
   ],
-  ['a row that could not be read before', String.raw`{"code":"INVALID_ROW","row":"{\"id\":\"a\"}"}`, { key: 'id' }, {}],
+  [
+    'a row that could not be read before',
+    String.raw`{"code":"INVALID_ROW","row":"{\"id\":\"a\"}"}`,
+    { key: ['id'] },
+    {},
+  ],
 ])('writes %s under the prefix, and without a TTL', (_what, text, flags, value) => {
   const row = parseRow(text, 'p:', flags);
   expect('operation' in row && JSON.parse(row.operation)).toEqual({ op: 'put', key: 'p:a', value });

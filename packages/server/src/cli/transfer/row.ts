@@ -6,10 +6,18 @@ import { textOf } from '@meridian/client/arguments/values';
 import { parseExact } from '@meridian/client/exact-json';
 import { parseJson } from '@meridian/client/json/parse-json';
 import { printable } from '../output/printable.ts';
-import { CLOUDFLARE_FIELDS, cloudflareFields } from './cloudflare-row.ts';
-import { type ColumnFlags, resolveColumns } from './columns.ts';
+import { type ColumnFlags, keyOfFields, resolveColumns, valueFields } from './columns.ts';
 import { INVALID_ROW, isFailedRow } from './failed-row.ts';
 import { parseRowTtl, type RowTtl } from './row-ttl.ts';
+import {
+  type Fields,
+  RowProblem,
+  type RowValue,
+  type StoreFlags,
+  type StoreName,
+  textValue,
+} from './stores/store-row.ts';
+import { STORES } from './stores/stores.ts';
 import { rawFields } from './value-texts.ts';
 
 /** A validated row. `operation` is the batch operation as JSON text, with the value exactly as it was written. */
@@ -20,21 +28,27 @@ export interface ImportRow {
   readonly siblings?: readonly string[];
   /** What the row loses. The import prints each distinct warning once. */
   readonly warning?: string | undefined;
+  /** For an item of DynamoDB, whether it has a number in the attribute that `--ttl-attribute` names. */
+  readonly hasTtlAttribute?: boolean | undefined;
 }
 
-export type ParsedRow = ImportRow | { readonly problem: string };
+export type ParsedRow = ImportRow | Pick<BadRow, 'problem' | 'text' | 'format'>;
 
 /** The position of a row in the input. */
 export interface InputPosition {
-  /** Counted from 1. */
-  readonly line: number;
+  /** Set if the import has several files. */
+  readonly file?: string;
+  /** Counted from 1. Unknown for the rows inside a response of DynamoDB or etcd. */
+  readonly line?: number | undefined;
   /** The index in a JSON array, counted from 1. */
-  readonly item?: number;
+  readonly item?: number | undefined;
 }
 
 export interface BadRow extends InputPosition {
   readonly problem: string;
-  readonly text: string | undefined;
+  readonly text?: string | undefined;
+  /** The store whose format the text has. */
+  readonly format?: StoreName | undefined;
 }
 
 export type ReadRow = (InputPosition & ImportRow) | BadRow;
@@ -54,16 +68,15 @@ const RESPONSE_FIELDS = new Set([
   'version',
 ]);
 
-/** The media type that `meridian put` assigns to text. */
-const TEXT_TYPE = 'text/plain;charset=utf-8';
 const BAD_SIBLINGS = '"siblings" must list the values of the key, such as [{"value":1},{"value":2}].';
 const NO_VALUE = 'The row has no "value". To use an object of its other fields as the value, add --value all.';
 
 /**
  * Parses `{"key","value","ttl"?,"expiresAt"?,"encoding"?,"contentType"?,"siblings"?}`, or an object with the key and
- * value in the fields that `flags` name. The server validates the key length, the TTL, and base64.
+ * value in the fields that `flags` name, or a row of `store`. The server validates
+ * the key length, the TTL, and base64.
  */
-export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}): ParsedRow {
+export function parseRow(text: string, prefix: string, flags: StoreFlags = {}, store?: StoreName): ParsedRow {
   let row: unknown;
   try {
     row = parseJson(text);
@@ -72,22 +85,21 @@ export function parseRow(text: string, prefix: string, flags: ColumnFlags = {}):
   }
   if (typeof row !== 'object' || row === null || Array.isArray(row))
     return { problem: 'The row is not a JSON object such as {"key":"a","value":1}.' };
+  if (store !== undefined) return parseStoreRow(text, prefix, flags, store);
   if (isFailedRow(row, flags)) {
     // The input is an earlier import's file of failed rows, where `row.row` is the text of the row that failed. Unless
     // that row was invalid, it was saved with the prefix already added to its key.
     if (row.code !== INVALID_ROW) return parseRow(row.row, '');
-    return row.row.startsWith('{') ? parseRow(row.row, prefix, flags) : { problem: row.detail };
+    if (!row.row.startsWith('{') || (row.format !== undefined && !Object.hasOwn(STORES, row.format)))
+      return { problem: row.detail };
+    const retried = parseRow(row.row, prefix, flags, row.format);
+    return 'problem' in retried ? { ...retried, text: row.row, format: row.format } : retried;
   }
   const { key } = row as { key?: unknown };
   if (flags.key !== undefined || flags.value !== undefined || typeof key !== 'string')
     return parseRowWithCustomFields(text, prefix, flags);
   if (!Object.hasOwn(row, 'value')) return { problem: NO_VALUE };
   const extraFields = Object.keys(row).filter((field) => !FIELDS.has(field));
-  if (
-    extraFields.length > 0 &&
-    Object.keys(row).every((field) => /^(?:key|value)$/.test(field) || CLOUDFLARE_FIELDS.has(field))
-  )
-    return parseCloudflareRow(prefix + key, row);
   const unknownField = extraFields.find((field) => !RESPONSE_FIELDS.has(field));
   if (unknownField !== undefined)
     return {
@@ -124,10 +136,14 @@ function parseRowWithSiblings(
   return { key: prefix + key, operation: operations[0] as string, siblings: operations.slice(1) };
 }
 
-function parseCloudflareRow(key: string, row: object): ParsedRow {
-  const result = cloudflareFields(row);
-  if ('problem' in result) return result;
-  return { key, operation: JSON.stringify({ op: 'put', key, ...result.fields }), warning: result.warning };
+function parseStoreRow(text: string, prefix: string, flags: StoreFlags, store: StoreName): ParsedRow {
+  try {
+    const { key, value, expiry, ...remarks } = STORES[store].decode(parseExact(text) as Fields, flags);
+    return { ...buildImportRow(prefix + key, value, expiry), ...remarks };
+  } catch (error) {
+    if (error instanceof RowProblem) return { problem: error.message };
+    throw error;
+  }
 }
 
 function jsonProblem(text: string, { message }: Error): string {
@@ -140,33 +156,25 @@ function parseRowWithCustomFields(text: string, prefix: string, flags: ColumnFla
   const fields = parseExact(text) as Readonly<Record<string, unknown>>;
   const columns = resolveColumns(Object.keys(fields), flags);
   if ('problem' in columns) return columns;
-  const { [columns.key]: key, ...others } = fields;
-  const keyText = typeof key === 'string' ? key : JSON.stringify(key);
-  if (typeof key !== 'string' && !/^-?\d/.test(keyText))
-    return { problem: `The key in "${columns.key}" must be a string or a number.` };
+  const key = keyOfFields(fields, columns.keys);
+  if (typeof key !== 'string') return key;
   if (columns.value === undefined && flags.key === undefined && flags.value === undefined) return { problem: NO_VALUE };
-  const ttlFields = parseRowTtl(columns.ttl && others[columns.ttl], columns.expiresAt && others[columns.expiresAt]);
+  const ttlFields = parseRowTtl(columns.ttl && fields[columns.ttl], columns.expiresAt && fields[columns.expiresAt]);
   if ('problem' in ttlFields) return ttlFields;
-  const value = JSON.stringify(columns.value === undefined ? others : others[columns.value]);
-  const row = buildImportRow(prefix + keyText, { json: value }, ttlFields);
+  const value = JSON.stringify(columns.value === undefined ? valueFields(fields, columns.keys) : fields[columns.value]);
+  const row = buildImportRow(prefix + key, { json: value }, ttlFields);
   return columns.warning === undefined ? row : { ...row, warning: columns.warning };
 }
 
-/** A row with a JSON value, or with text. */
-export function buildImportRow(
-  key: string,
-  value: { readonly json: string } | { readonly text: string },
-  ttlFields: RowTtl,
-): ImportRow {
-  const content =
-    'json' in value ? `"value":${value.json}` : JSON.stringify(textContent(value.text, TEXT_TYPE)).slice(1, -1);
+export function buildImportRow(key: string, value: RowValue, ttlFields: RowTtl): ImportRow {
+  const content = contentFields(value);
   const fields = JSON.stringify(ttlFields).slice(1, -1);
   return { key, operation: `${OPERATION_START}"key":${JSON.stringify(key)},${content}${fields && `,${fields}`}}` };
 }
 
-/** The fields of an operation that stores text. Uses base64, because escapes could make a text too long for a batch. */
-function textContent(text: string, contentType: string): object {
-  return { value: Buffer.from(text).toString('base64'), encoding: 'base64', contentType };
+function contentFields(value: RowValue): string {
+  if ('json' in value) return `"value":${value.json}`;
+  return `"value":"${value.base64}","encoding":"base64","contentType":${JSON.stringify(value.contentType)}`;
 }
 
 /**
@@ -189,12 +197,11 @@ function toOperation(
  */
 function rebuiltOperation(row: Readonly<Record<string, unknown>>, text: string, prefix: string): string {
   const { value, encoding, contentType, expiresAt, ...rest } = parseExact(text) as Record<string, unknown>;
-  const textValue = textOf(row);
+  const [key, plainText, ttlFields] = [prefix + String(row.key), textOf(row), parseRowTtl(rest.ttl, expiresAt)];
   // Text with an unpaired surrogate is sent unchanged, so that the node rejects it. Encoding it as base64 would alter it.
-  const content = textValue?.isWellFormed()
-    ? textContent(textValue, String(contentType))
-    : { value, encoding, contentType };
-  return JSON.stringify({ op: 'put', key: prefix + String(row.key), ...content, ...parseRowTtl(rest.ttl, expiresAt) });
+  if (plainText?.isWellFormed())
+    return buildImportRow(key, textValue(plainText, String(contentType)), ttlFields as RowTtl).operation;
+  return JSON.stringify({ op: 'put', key, value, encoding, contentType, ...ttlFields });
 }
 
 const OPERATION_START = '{"op":"put",';

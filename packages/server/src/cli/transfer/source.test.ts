@@ -32,8 +32,7 @@ it('opens a file when it is read, and closes it afterwards', async () => {
   await sleep(50);
   expect(openFiles()).toEqual([]);
   const parts: Uint8Array[] = [];
-  for await (const part of source.content) parts.push(part);
+  for await (const part of source.read()) parts.push(part);
   expect(Buffer.concat(parts).toString()).toBe('text');
-  source.close();
   await expect.poll(openFiles).toEqual([]);
 });

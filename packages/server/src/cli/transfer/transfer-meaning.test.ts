@@ -75,19 +75,3 @@ it('tells a time that has passed from one that cannot be read', async () => {
 it('says that an export is no snapshot', async () => {
   expect((await meridian(['export'])).err).toContain('not a snapshot');
 });
-
-it.each([
-  ['an export of etcd', '{"header":{},"kvs":[]}'],
-  ['one object', '{"a":1}'],
-  ['a zip archive', 'PK\x03\x04\x14\0\0\0data.csv\0'],
-  ['quotes with backslashes', 'key,value\na,"say \\"hi\\" now"\n'],
-])('repeats where the rows go in its advice for %s', async (_what, file) => {
-  const command = `| meridian import --endpoint ${node.endpoint} --namespace shop --prefix 'old shop:'`;
-  const prefix = ['--prefix', 'old shop:'];
-  expect((await meridian(['import', '--namespace', 'shop', ...prefix], file)).err).toContain(command);
-  expect((await meridian(['import', ...prefix], file, { MERIDIAN_NAMESPACE: 'shop' })).err).toContain(command);
-  const overridden = await meridian(['import', '--namespace', 'shop', ...prefix], file, {
-    MERIDIAN_NAMESPACE: 'other',
-  });
-  expect(overridden.err).toContain(command);
-});

@@ -26,8 +26,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 import { groupIntoChunks } from './chunks.ts';
-import { readJsonLineRows } from './formats/json-rows.ts';
-import { decodeTextStream, INVALID_BYTE_MARKER } from './formats/text-encoding.ts';
+import { readFileText } from './formats/file-text.ts';
+import { readRows } from './formats/read-rows.ts';
 import { splitIntoLines } from './lines.ts';
 import { startProgress } from './progress.ts';
 import { parseRow } from './row.ts';
@@ -49,6 +49,7 @@ const meridian = (...args: readonly string[]) =>
   runCommand(args, { folder: directory, env: { MERIDIAN_ENDPOINT: node.endpoint } });
 const file = (name: string) => readFileSync(join(directory, name), 'utf8');
 const forEver = (row: string) => row.replace(/}$/, ',"ttl":null}');
+const isListing = (url: URL) => url.pathname.includes('/kv');
 const batches = () => node.requests.filter(({ path }) => path.includes('/batch'));
 
 describe('import and export', () => {
@@ -84,7 +85,8 @@ describe('import and export', () => {
       (text, at) => `{"key":"k${at} \\"}","value":${text},"siblings":[{"value":${text}}],"expiresAt":null}`,
     );
     items.push('{"key":"lines","value":[1,\n\r 2],"expiresAt":null}');
-    node.intercept = () => ({ status: 200, raw: Buffer.from(`{"items":[${items.join(',')}]}`) });
+    node.intercept = (_method, url) =>
+      isListing(url) ? { status: 200, raw: Buffer.from(`{"items":[${items.join(',')}]}`) } : undefined;
     expect((await meridian('export', 'out.ndjson')).code).toBe(0);
     const rows = texts.map(
       (text, at) => `{"key":"k${at} \\"}","value":${text},"ttl":null,"siblings":[{"value":${text},"ttl":null}]}`,
@@ -117,7 +119,7 @@ describe('import and export', () => {
     await meridian('put', 'b', 'hello');
     const { out } = await meridian('list', '--values', '--json');
     writeFileSync(join(directory, 'in.ndjson'), out + (await meridian('get', 'b', '--json')).out);
-    expect((await meridian('import', 'in.ndjson', '--prefix', 'p:')).code).toBe(0);
+    expect((await meridian('import', 'in.ndjson', '--prefix', 'p:', '--last-wins')).code).toBe(0);
     expect((await node.values()).get('p:b')).toEqual((await node.values()).get('b'));
     expect(batches()[0]?.body).toContain('"value":{"n":12345678901234567890}');
     expect(batches()[0]?.body).not.toContain('"context"');
@@ -189,15 +191,6 @@ describe('import and export', () => {
     expect([...(await node.values()).keys()]).toEqual(['b']);
   });
 
-  it('store the last row of a key', async () => {
-    writeFileSync(
-      join(directory, 'in.ndjson'),
-      Array.from({ length: 50 }, (_, at) => `{"key":"k","value":${at}}\n`).join(''),
-    );
-    expect((await meridian('import', 'in.ndjson')).code).toBe(0);
-    expect((await node.values()).get('k')?.bytes.toString()).toBe('49');
-  });
-
   it('find the row that caused the rejection of a whole batch', async () => {
     node.intercept = (_method, url, body) =>
       url.pathname.endsWith('batch') && body.includes('poison')
@@ -245,8 +238,8 @@ describe('import and export', () => {
         const signals = new EventEmitter();
         kill.mockClear();
         let left: boolean | undefined;
-        node.intercept = () => {
-          if (left !== undefined) return undefined;
+        node.intercept = (_method, url) => {
+          if (left !== undefined || !isListing(url)) return undefined;
           expect(existsSync(join(directory, 'out.ndjson.partial'))).toBe(true);
           signals.emit('SIGINT');
           left = existsSync(join(directory, 'out.ndjson.partial'));
@@ -411,17 +404,13 @@ describe('rows', () => {
         fc.constantFrom('\n', '\r\n', '\r'),
         async (lines, size, end) => {
           const bytes = Buffer.from(lines.map((line) => line + end).join(''));
-          const found = await gather(splitIntoLines(decodeTextStream(pieces(bytes, size), 'utf-8')));
+          const found = await gather(
+            splitIntoLines(readFileText({ name: 'in', read: () => pieces(bytes, size) }, 'utf-8')),
+          );
           expect(found).toEqual(lines.map((line, at) => ({ number: at + 1, text: Buffer.from(line).toString() })));
         },
       ),
     );
-  });
-
-  it('that are not valid UTF-8 are marked as unreadable', async () => {
-    const bytes = Buffer.from([...Buffer.from('\ufffd\n'), 0x61, 0xff, 0x0a, 0x62]);
-    const found = await gather(splitIntoLines(decodeTextStream(pieces(bytes, 9), 'utf-8')));
-    expect(found.map(({ text }) => text)).toEqual(['\ufffd', `a${INVALID_BYTE_MARKER}`, 'b']);
   });
 
   it('become operations with the same value, and the key with its prefix', async () => {
@@ -444,10 +433,10 @@ describe('rows', () => {
     const texts = Array.from({ length: 1_700 }, (_, at) =>
       JSON.stringify({ key: `k${at % 600}`, value: 'x'.repeat(at % 9 === 0 ? 300_000 : 10) }),
     );
-    const text = decodeTextStream(pieces(Buffer.from(texts.join('\n')), 65_536), 'utf-8');
+    const read = () => pieces(Buffer.from(texts.join('\n')), 65_536);
     const chunks = await gather(
       groupIntoChunks(
-        readJsonLineRows(text, '', {}),
+        readRows({ name: 'in', read }, {}, async () => {}),
         () => 0,
         () => {},
       ),

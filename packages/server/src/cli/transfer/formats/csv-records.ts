@@ -3,7 +3,6 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { parse } from 'csv-parse';
-import { PIPE_TO_IMPORT } from '../import-command.ts';
 import { countLineBreaks, ROW_LENGTH_MAX } from '../lines.ts';
 
 /** One row of a CSV file. */
@@ -79,7 +78,7 @@ const ROW_TOO_LONG = 'The row is too long, so the rest of the file was not read.
 
 function describeQuotingMistake(raw: string, lastLine: number): string {
   if (raw.includes(BACKSLASH_QUOTE))
-    return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Convert the file: sed 's/\\\\"/""/g' FILE ${PIPE_TO_IMPORT}`;
+    return `Quotes in this row are escaped as ${BACKSLASH_QUOTE}, but CSV needs "". Replace them in the file.`;
   return `This row has a quote without a closing one, so everything up to line ${lastLine} was skipped. Close the quote, or double it ("") if it is part of a quoted cell.`;
 }
 

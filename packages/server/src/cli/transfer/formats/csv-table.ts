@@ -46,7 +46,7 @@ export async function detectCsvTable(
     flags.separator === undefined ? separatorLine(head) : (NAMED_SEPARATORS[flags.separator] ?? flags.separator);
   const candidates: DialectCandidate[] = [];
   for (const candidate of separator === undefined ? SEPARATORS : [separator]) {
-    const detected = await trySeparator(head, isWhole, candidate, flags.key ?? 'key');
+    const detected = await trySeparator(head, isWhole, candidate, flags.key?.[0] ?? 'key');
     if (detected) candidates.push(detected);
   }
   const [best] = candidates.toSorted(
@@ -63,8 +63,8 @@ export async function detectCsvTable(
     const header = `Line ${best.header.line} is read as the header. If that line is data, add a line of column names above it.`;
     return { problem: best.hasKey ? columns.problem : `${header} ${columns.problem}` };
   }
-  const { key, value, ttl, expiresAt } = columns;
-  const usedNames = value === undefined ? names.filter(Boolean) : [key, value, ttl, expiresAt];
+  const { keys, value, ttl, expiresAt } = columns;
+  const usedNames = [...keys, value, ttl, expiresAt];
   const duplicateName = usedNames.find((name) => name !== undefined && names.indexOf(name) < names.lastIndexOf(name));
   if (duplicateName !== undefined)
     return { problem: `There are two columns ${formatQuotedNames([duplicateName])}. Rename one of them.` };
@@ -72,11 +72,23 @@ export async function detectCsvTable(
   return {
     separator: best.separator,
     isPadded: best.isPadded,
-    names,
+    names: numberRepeatedNames(names),
     columns,
     headerLine,
     headerOffset: startOfLine(head, headerLine),
   };
+}
+
+/** A survey may ask "Why?" twice. The second column becomes "Why? 2", so that an object value keeps both. */
+function numberRepeatedNames(names: readonly string[]): readonly string[] {
+  const taken = new Set(names);
+  return names.map((name, at) => {
+    if (name === '' || names.indexOf(name) === at) return name;
+    let number = 2;
+    while (taken.has(`${name} ${number}`)) number++;
+    taken.add(`${name} ${number}`);
+    return `${name} ${number}`;
+  });
 }
 
 /** The separator from a first line such as `sep=;`, which Excel understands. */

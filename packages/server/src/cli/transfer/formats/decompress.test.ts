@@ -23,10 +23,8 @@ async function read(...pieces: readonly Uint8Array[]): Promise<Buffer> {
 
 it('reads all frames of zstd, wherever the pieces end', async () => {
   expect(CONTENT.equals(await read(ALL))).toBe(true);
-  // The first piece is as long as the part in which the format is detected, so the decoder gets each later byte alone.
-  const skipped = Buffer.concat([Buffer.from('5e2a4d1800000100', 'hex'), Buffer.alloc(65_536)]);
   const bytes = Array.from(ALL, (byte) => Uint8Array.of(byte));
-  expect(CONTENT.equals(await read(skipped, ...bytes))).toBe(true);
+  expect(CONTENT.equals(await read(...bytes))).toBe(true);
 });
 
 it('rejects a frame that is cut anywhere, and data that is not a frame', async () => {

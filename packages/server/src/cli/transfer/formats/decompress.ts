@@ -1,41 +1,23 @@
-// Decompresses the input of `meridian import`, and peeks at its first bytes (`head`) for format detection.
+// Decompresses the input of `meridian import`.
 
 import { Readable, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import * as zlib from 'node:zlib';
 import { CommandFailure, EXIT } from '../../exit-codes.ts';
 import { type PeekedInput, peek } from '../peek.ts';
-import { tryParseJsonObject } from './detect-format.ts';
 
-/**
- * How much of the input is inspected to detect its format. Large enough for the first rows of nearly every table, and
- * small enough to arrive soon from a slow pipe.
- */
-const HEAD_BYTES = 64 * 1024;
+/** Enough for the magic number of a compression format, and for a byte order mark. */
+const HEAD_BYTES = 4;
 const CHUNK_BYTES = 256 * 1024;
 const GZIP = Buffer.from([0x1f, 0x8b]);
 const ZSTD = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 
-/**
- * Decompresses gzip and zstd, even if they are nested. `unpack` is the shell
- * command that removes the outer compression, for use in messages. It is empty if the input is not compressed.
- */
-export async function decompressed(
-  stream: AsyncIterable<Uint8Array>,
-  name: string,
-): Promise<PeekedInput & { readonly unpack: string }> {
-  let peeked = await peek(stream, HEAD_BYTES, beginsWithRow);
-  const unpack = startsWith(peeked.head, GZIP) ? 'gzip -cd' : isZstd(peeked.head) ? 'zstd -cd' : '';
-  for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head)) {
-    peeked = await peek(decodeStream(peeked.bytes, decoder, name), HEAD_BYTES, beginsWithRow);
-  }
-  return { ...peeked, unpack };
-}
-
-/** Whether the first line is a complete row. The file is then newline-delimited JSON, and detection can stop early. */
-function beginsWithRow(head: Buffer): boolean {
-  const end = head.indexOf('\n');
-  return end > 0 && 'key' in (tryParseJsonObject(head.toString('utf8', 0, end).trim()) ?? {});
+/** Decompresses gzip and zstd, even if they are nested. */
+export async function decompressed(stream: AsyncIterable<Uint8Array>, name: string): Promise<PeekedInput> {
+  let peeked = await peek(stream, HEAD_BYTES);
+  for (let decoder = decoderFor(peeked.head); decoder; decoder = decoderFor(peeked.head))
+    peeked = await peek(decodeStream(peeked.bytes, decoder, name), HEAD_BYTES);
+  return peeked;
 }
 
 function decoderFor(head: Buffer): Transform | undefined {
@@ -48,7 +30,7 @@ function isZstd(head: Buffer): boolean {
   return startsWith(head, ZSTD) || (head.length >= 4 && head.readUInt32LE() >>> 4 === 0x184d2a5);
 }
 
-export function startsWith(head: Buffer, signature: Uint8Array): boolean {
+function startsWith(head: Buffer, signature: Uint8Array): boolean {
   return head.subarray(0, signature.length).equals(signature);
 }
 

@@ -2,8 +2,8 @@ import * as fc from 'fast-check';
 import iconv from 'iconv-lite';
 import { describe, expect, it } from 'vitest';
 import { parseCsvRecords } from './csv-records.ts';
+import { readFileText } from './file-text.ts';
 import { splitJsonValues } from './json-texts.ts';
-import { decodeTextStream, detectEncoding, INVALID_BYTE_MARKER } from './text-encoding.ts';
 
 async function gather<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const gathered: Item[] = [];
@@ -60,31 +60,21 @@ describe('for any content, split into pieces at any place,', () => {
     );
   });
 
-  it('text in any encoding is decoded correctly', async () => {
+  it('text is decoded by its byte order mark, or else by the named encoding', async () => {
     const encodings = ['utf-8', 'utf-16le', 'utf-16be', 'utf-32le', 'windows-1252', 'cp850', 'macintosh', 'shift_jis'];
     await fc.assert(
       fc.property(fc.constantFrom(...encodings), sizes, async (encoding, size) => {
         const text = `key,value\r\n${encoding === 'shift_jis' ? '東京,ソ表' : 'Zoë,£äß'}`;
         const bytes = iconv.encode(text, encoding, { addBOM: /^utf/.test(encoding) });
-        const pieces = await gather(decodeTextStream(cut(bytes, size), detectEncoding(bytes, encoding)));
+        const pieces = await gather(
+          readFileText(
+            { name: 'in', read: () => streamed(cut(bytes, size)) },
+            /^utf-(8|16)/.test(encoding) ? 'cp850' : encoding,
+          ),
+        );
         expect(pieces.join('')).toBe(text);
       }),
     );
-  });
-});
-
-describe('text', () => {
-  it('keeps the valid parts of a line with invalid UTF-8', async () => {
-    const bytes = Buffer.concat([Buffer.from('é\ufffd\n'), Buffer.from([0x61, 0xe9, 0x62])]);
-    expect((await gather(decodeTextStream([bytes], 'utf-8'))).join('')).toBe(`é\ufffd\na${INVALID_BYTE_MARKER}b`);
-  });
-
-  it('without a mark is read as UTF-16 only if nothing else is possible', () => {
-    const text = 'key,value\r\n李,1\r\n';
-    expect(detectEncoding(iconv.encode(text, 'utf-16le'), undefined)).toBe('utf-16le');
-    expect(detectEncoding(iconv.encode(text, 'utf-16be'), undefined)).toBe('utf-16be');
-    expect(detectEncoding(Buffer.from('key,value\na,b\0\n'), undefined)).toBe('utf-8');
-    expect(detectEncoding(Buffer.from([1, 0, 0, 0, 2, 0]), undefined)).toBe('utf-8');
   });
 });
 

@@ -90,7 +90,7 @@ export async function compareWithSource(
             withRetries(() => resultsOf(regionClient.batch(part, options)), sendState.pause),
           );
           return rows.filter(
-            ({ line }, at) => !matchesSourceItem(items[line] as SourceItem, results[at] as BatchResult),
+            ({ line }, at) => !matchesSourceItem(items[line as number] as SourceItem, results[at] as BatchResult),
           );
         };
         const check = async ({ rows }: ImportChunk): Promise<void> => {

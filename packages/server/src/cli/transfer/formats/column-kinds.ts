@@ -1,6 +1,6 @@
-// Decides which CSV columns hold numbers, for `meridian import --detect-types`.
+// Decides which CSV columns hold JSON or numbers, for `meridian import`.
 
-import { isNumber } from './cells.ts';
+import { detectJsonStructure, isNumber } from './cells.ts';
 import type { CsvRecord } from './csv-records.ts';
 
 /** Digits with common separators: `007`, `1,5`, `+49 30 123`, `2024-01-31`. */
@@ -13,11 +13,13 @@ const WITH_COMMAS = /^\s*[+-]?\d[\d\s.']*,\d[\d.,]*\s*$/;
 
 /**
  * Only `numbers` columns are converted to JSON numbers. A `commas` column stays text because a comma or dot in it may
- * mark either decimals or thousands.
+ * mark either decimals or thousands. A `json` column has only JSON objects and arrays, and empty cells.
  */
-export type ColumnKind = 'numbers' | 'commas' | 'text';
+export type ColumnKind = 'json' | 'numbers' | 'commas' | 'text';
 
 interface Column {
+  /** A cell is not a JSON structure. Then a cell such as the footnote mark `[1]` is text too. */
+  hasPlainCells: boolean;
   /** A cell has digits but is not a number, such as the postcode `07030`. Then `90210` stays text too. */
   hasOtherDigits: boolean;
   hasCommas: boolean;
@@ -31,15 +33,22 @@ interface Column {
  * the column has an unambiguous decimal point, such as `1.5`.
  */
 export async function detectColumnKinds(
-  records: AsyncIterable<CsvRecord> | Iterable<CsvRecord>,
+  records: AsyncIterable<CsvRecord>,
   separator: string,
 ): Promise<readonly ColumnKind[]> {
   const columns: Column[] = [];
   let hasDecimalCommas = separator === ';';
   for await (const { cells } of records) {
     for (const [at, cell] of cells.entries()) {
-      columns[at] ??= { hasOtherDigits: false, hasCommas: false, hasGroups: false, hasDecimalPoint: false };
+      columns[at] ??= {
+        hasPlainCells: false,
+        hasOtherDigits: false,
+        hasCommas: false,
+        hasGroups: false,
+        hasDecimalPoint: false,
+      };
       const column = columns[at];
+      column.hasPlainCells ||= cell.trim() !== '' && detectJsonStructure(cell) === undefined;
       if (DOT_THOUSANDS.test(cell)) column.hasGroups = true;
       else if (isNumber(cell)) column.hasDecimalPoint ||= cell.includes('.');
       else if (DIGITS.test(cell)) {
@@ -49,7 +58,8 @@ export async function detectColumnKinds(
       }
     }
   }
-  return columns.map(({ hasOtherDigits, hasCommas, hasGroups, hasDecimalPoint }) => {
+  return columns.map(({ hasPlainCells, hasOtherDigits, hasCommas, hasGroups, hasDecimalPoint }) => {
+    if (!hasPlainCells) return 'json';
     if (hasOtherDigits) return hasCommas ? 'commas' : 'text';
     return hasGroups && hasDecimalCommas && !hasDecimalPoint ? 'commas' : 'numbers';
   });
