@@ -22,12 +22,21 @@ const NODE = 'us-1';
 
 let cluster: Cluster;
 let redisPorts: ReadonlyMap<string, number>;
+const IMPORTED_FILES = [
+  'export.ndjson',
+  'prices.csv',
+  'repeated.csv',
+  'utf-32.csv',
+  'footnotes.csv',
+  'cloudflare.json',
+];
+
 beforeEach(async () => {
   cluster = await newCluster({ 'us-east': [NODE], 'eu-central': ['eu-1'] });
   const { directory, file } = cluster;
   const access = parse(releasedText(NEWEST, 'closed-cluster.yaml')) as object;
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), ...access }));
-  for (const name of ['jwks.json', 'export.ndjson', 'prices.csv', 'transfer.ndjson'])
+  for (const name of ['jwks.json', 'transfer.ndjson', ...IMPORTED_FILES])
     await copyFile(releasedPath(NEWEST, name), join(directory, name));
   const authority = new Authority(directory);
   authority.issue('ada');

@@ -85,6 +85,26 @@ export const BREAKS: readonly Break[] = [
     difference: 'sees that a namespace was created anew',
     changelog: '?confirm=',
   },
+  {
+    pin: 'shell session',
+    difference: 'meridian import repeated.csv --prefix repeated:',
+    changelog: '`--last-wins`',
+  },
+  {
+    pin: 'shell session',
+    difference: 'meridian import utf-32.csv --prefix wide:',
+    changelog: '`--encoding utf-32`',
+  },
+  {
+    pin: 'shell session',
+    difference: 'meridian get source:a',
+    changelog: 'a column that has nothing else',
+  },
+  {
+    pin: 'shell session',
+    difference: 'meridian get worker:page',
+    changelog: 'Cloudflare KV values are stored as text',
+  },
 ];
 
 export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;
