@@ -52,7 +52,7 @@ describe('13,524 cities imported in us-east', () => {
       folder: demo.dataDir,
     });
     const importedMs = performance.now();
-    expect(imported.stderr.filter((line) => !/^{"note":"import [\d,]+ rows/.test(line))).toEqual([]);
+    expect(imported.stderr.filter((line) => !/^{"note":"(checked|import) [\d,]+ rows/.test(line))).toEqual([]);
     expect(imported.code).toBe(0);
     expect(JSON.parse(imported.stdout.join(''))).toMatchObject({ written: rows.length, failed: 0 });
     for (const region of ['eu-central', 'ap-northeast'] as const) {
