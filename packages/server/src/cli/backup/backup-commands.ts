@@ -173,10 +173,13 @@ export function addBackupCommands(root: Command, dependencies: Dependencies): vo
     .action(async (target: string, flags) => (await import('./restore.ts')).restoreBackup(target, flags, dependencies));
 
   withRestorePointOptions(
-    withReadOptions(command('get', 'print one key of a backup', 'Prints the value of a key at a restore point.')),
+    withReadOptions(
+      addSettings(command('get', 'print one key of a backup', 'Prints the value of a key at a restore point.'), [
+        'namespace',
+      ]),
+    ),
   )
     .argument('<KEY>')
-    .option('--namespace <NAME>', 'the namespace of the key (default: MERIDIAN_NAMESPACE, or default)')
     .option('--json', 'print all siblings as JSON')
     .action(async (target: string, key: string, flags) =>
       (await import('./backup-get.ts')).get(target, key, flags, dependencies),
