@@ -105,6 +105,11 @@ export const BREAKS: readonly Break[] = [
     difference: 'meridian get worker:page',
     changelog: 'Cloudflare KV values are stored as text',
   },
+  {
+    pin: 'command line',
+    difference: 'meridian backup get --namespace: is not set where it is left out, before "default"',
+    changelog: 'now follow `MERIDIAN_NAMESPACE`',
+  },
 ];
 
 export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;
