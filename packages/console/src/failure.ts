@@ -9,6 +9,8 @@ export function failureText(error: unknown): string {
     return 'This key was deleted after you opened it, so nothing was saved. To keep your text, copy it, cancel, and write the key again.';
   if (error instanceof MeridianRequestError && error.status === 412)
     return 'Another client changed this key or its TTL first, so nothing was saved or deleted.';
+  if (error instanceof MeridianRequestError && error.code === 'KEY_EXISTS')
+    return 'This key exists already. Open it to change its value.';
   if (error instanceof MeridianRequestError) return error.detail;
   if (error instanceof MeridianUnreachableError) return 'This node is not responding.';
   return error instanceof Error ? error.message : String(error);

@@ -177,6 +177,17 @@ it('does not take the second click of a double click for a confirmation', async 
   expect([writes.count, (await client().get('double:1'))?.value]).toEqual([0, 1]);
 });
 
+it('keeps a value that arrives while a delete awaits its confirmation', async () => {
+  await client().put('confirming', 1);
+  const page = await openKey('confirming');
+  await button(page, 'Delete this key').click();
+  await client().put('confirming', 2);
+  await expect.poll(() => editor(page).inputValue(), { timeout: 10_000 }).toBe('2');
+  await button(page, 'Delete').click();
+  await page.getByText('Another client changed this key').waitFor();
+  expect((await client().get('confirming'))?.value).toBe(2);
+});
+
 it('shows that a delete has lost to a write in another region', async () => {
   await client().put('lost', 1, { consistency: 'quorum' });
   await eventually(() => demo.client('eu-central').get('lost'), { what: 'the key in eu-central' });

@@ -151,7 +151,10 @@ export function KeyView({ client, name, isWatched, changedAtMs, may, onChange, o
       </PolledView>
       {failure !== undefined && <p class="failure">{failureText(failure)}</p>}
       {entry && may('delete') && (
-        <Deletion onDelete={() => write(() => client.delete(name, { context: entry.context, ...IF_UNCHANGED }))} />
+        <Deletion
+          context={entry.context}
+          onDelete={(context) => write(() => client.delete(name, { context, ...IF_UNCHANGED }))}
+        />
       )}
     </article>
   );
@@ -161,21 +164,26 @@ function draftOf(combination: Combination, entry: ReadEntry): Draft {
   return { ...combination, baseEntry: { ...entry, expiresAt: latestExpiryOf(entry.siblings ?? [entry]) } };
 }
 
-/** A delete button that asks for confirmation. */
-function Deletion({ onDelete }: { readonly onDelete: () => void }): VNode {
-  const [isConfirming, setIsConfirming] = useState(false);
-  if (!isConfirming)
+interface DeletionProps {
+  readonly context: string;
+  readonly onDelete: (context: string) => void;
+}
+
+/** A delete button that asks for confirmation. It deletes the value that was shown when the button was clicked. */
+function Deletion({ context, onDelete }: DeletionProps): VNode {
+  const [chosen, setChosen] = useState<string>();
+  if (chosen === undefined)
     return (
-      <button type="button" class="plain danger" onClick={() => setIsConfirming(true)}>
+      <button type="button" class="plain danger" onClick={() => setChosen(context)}>
         Delete this key
       </button>
     );
   const remove = (): void => {
-    setIsConfirming(false);
-    onDelete();
+    setChosen(undefined);
+    onDelete(chosen);
   };
   return (
-    <DeleteConfirmation onDelete={remove} onCancel={() => setIsConfirming(false)}>
+    <DeleteConfirmation onDelete={remove} onCancel={() => setChosen(undefined)}>
       Delete this key in all regions?
     </DeleteConfirmation>
   );

@@ -231,3 +231,21 @@ describe('import of Cloudflare KV', () => {
     expect((await stored()).a).toBe('"/wAB"');
   });
 });
+
+it.each([
+  ["Consul's API without indexes", '[{"Key":"a","Flags":0,"Value":"NQ=="}]', '', '5'],
+  ['MongoDB without _id', '{"sku":"a","n":{"$numberLong":"5"}}', '--key sku', '{"n":5}'],
+  ['Meridian with a value like a wrapper', '{"key":"a","value":{"$numberLong":"5"}}', '', '{"$numberLong":"5"}'],
+])('recognizes a row of %s', async (_name, text, flags, stored) => {
+  expect((await importing({ text }, flags)).code).toBe(0);
+  expect(await storedTexts(node)).toEqual({ a: stored });
+});
+
+it('says that a TTL attribute in milliseconds has no effect', async () => {
+  const text = '{"Item":{"id":{"S":"a"},"e":{"N":"1900000000000"}}}';
+  expect((await importing({ text }, '--key id --ttl-attribute e')).err).toContain('Some items never expire');
+});
+
+it('rejects a second --value, which would drop the first', async () => {
+  expect((await importing({ text: 'key,a,b\nx,1,2\n' }, '--value a --value b')).code).toBe(2);
+});

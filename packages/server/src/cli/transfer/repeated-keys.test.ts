@@ -16,7 +16,10 @@ it('files are checked together, and --last-wins keeps the last row', async () =>
   const files = { 'a.csv': 'key,value\nx,first\ny,only\n', 'b.json': '[{"key":"x","value":2}]' };
   expect((await importing(files)).err).toContain('(a.csv, line 2, and b.json, line 1, item 1)');
   expect(await storedTexts(node)).toEqual({});
-  expect((await importing(files, '--last-wins')).code).toBe(0);
+  expect(await importing(files, '--last-wins')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('leaves out 1 row,'),
+  });
   expect(await storedTexts(node)).toEqual({ x: '2', y: 'only' });
 });
 

@@ -1,5 +1,6 @@
 // The first phase of `meridian import`: reads and checks all files. It writes nothing to the cluster.
 
+import { plural } from '@meridian/client/reports/figures';
 import { SettingError } from '../../config/setting-error.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';
@@ -52,14 +53,17 @@ async function stageRows(
   progress: TransferProgress,
   notify: (notice: string) => Promise<void>,
 ): Promise<void> {
-  let [bytesBefore, rowCount] = [0, 0];
+  let [bytesBefore, rowCount, invalidCount] = [0, 0, 0];
   let hasTtlAttribute: boolean | undefined;
   for (const { name, read, sizeBytes } of inputs) {
     const readWithProgress = () => counted(read(), (bytes) => progress.update(bytesBefore + bytes, rowCount));
     for await (const readRow of readRows({ name, read: readWithProgress }, flags, notify)) {
       const row = inputs.length > 1 ? { ...readRow, file: name } : readRow;
       const earlier = staged.add(row);
-      if ('problem' in row) continue;
+      if ('problem' in row) {
+        invalidCount++;
+        continue;
+      }
       if (earlier) throw repeatedKey(row.key, earlier, row);
       if (row.warning !== undefined) await notify(row.warning);
       hasTtlAttribute ||= row.hasTtlAttribute ?? hasTtlAttribute;
@@ -67,6 +71,9 @@ async function stageRows(
     }
     bytesBefore += sizeBytes;
   }
+  const dropped = rowCount + invalidCount - staged.count();
+  if (dropped > 0)
+    await notify(`--last-wins leaves out ${plural(dropped, 'row')}, because a later row has the same key.`);
   // With a misspelled attribute, no item would ever expire.
   if (hasTtlAttribute === false)
     throw new SettingError(

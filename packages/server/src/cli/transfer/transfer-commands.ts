@@ -1,6 +1,6 @@
 // Defines the `import` and `export` commands.
 
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import { addKeyOptions, formatExamples } from '../input/options.ts';
 
@@ -26,6 +26,7 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .option(
       '--value <COLUMN>',
       'the column or JSON field that holds the value, or "all" for an object of all but the key (default: value)',
+      singleValueColumn,
     )
     .option('--last-wins', 'if a key occurs more than once, import its last row')
     .addOption(
@@ -87,4 +88,11 @@ export function addTransferCommands(root: Command, dependencies: Dependencies): 
     .action(async (file: string | undefined, flags) =>
       (await import('./export.ts')).exportRows(file, flags, dependencies),
     );
+}
+
+/** `--key` can be repeated, so a user may expect the same here, and would lose the earlier columns. */
+function singleValueColumn(column: string, earlier: string | undefined): string {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError('Give --value once. To keep several columns, use --value all.');
+  return column;
 }

@@ -15,7 +15,7 @@ import {
 const EXPORT_FIELDS = ['key', 'flags', 'value', 'namespace', 'partition'];
 
 export function isConsulRow(row: Fields): boolean {
-  if ('Key' in row && 'LockIndex' in row && 'ModifyIndex' in row) return true;
+  if ('Key' in row && 'Value' in row && ('LockIndex' in row || typeof row.Flags === 'number')) return true;
   return 'key' in row && typeof row.flags === 'number' && isBase64(row.value) && hasOnlyFields(row, EXPORT_FIELDS);
 }
 

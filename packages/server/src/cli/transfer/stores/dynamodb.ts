@@ -49,6 +49,9 @@ const EXPIRED_MS_MAX = 5 * YEAR_MS;
 /** Meridian's longest TTL. Applications write later times, such as 9999999999, to mean "never". */
 const TTL_MS_MAX = 100 * YEAR_MS;
 
+const UNUSABLE_TTL =
+  'Some items never expire, because their TTL attribute is no number of seconds from 5 years ago to 100 years ahead.';
+
 /** Whether this is an item, alone as in a scan, or inside a row of an export to S3. */
 export function isDynamoDbRow(row: Fields): boolean {
   return isItem(row) || (hasOnlyFields(row, ['Item']) && isItem(row.Item)) || isChange(row);
@@ -61,7 +64,9 @@ export function decodeDynamoDbRow(row: Fields, flags: StoreFlags): StoreRow {
   const document = mapFields(item, decodeAttribute);
   if (flags.ttlAttribute === undefined) return { ...splitDocument(document, flags), expiry: {} };
   const seconds = numberOf(document[flags.ttlAttribute]);
-  return { ...splitDocument(document, flags), expiry: expiryAt(seconds), hasTtlAttribute: seconds !== undefined };
+  const expiry = expiryAt(seconds);
+  const warning = expiry === NEVER_EXPIRES && flags.ttlAttribute in document ? UNUSABLE_TTL : undefined;
+  return { ...splitDocument(document, flags), expiry, warning, hasTtlAttribute: seconds !== undefined };
 }
 
 /** As in DynamoDB, an item does not expire unless its TTL attribute is a number. */

@@ -31,8 +31,10 @@ const WRAPPERS = new Map<string, (content: unknown) => unknown>([
   ['$binary', decodeBinary],
 ]);
 
+/** An export with `--fields` may lack `_id`. The value in one of Meridian's own rows may look like a wrapper. */
 export function isMongoDbRow(row: Fields): boolean {
-  return ID in row;
+  const isWrapper = (value: unknown): boolean => isFields(value) && WRAPPERS.has(Object.keys(value).join());
+  return ID in row || (!('key' in row && 'value' in row) && Object.values(row).some(isWrapper));
 }
 
 /** @throws RowProblem */
