@@ -54,6 +54,8 @@ export class ClusterClient {
       previewDropRestored: 2,
       changes: 2,
       namespaceId: 1,
+      nodeRegion: 1,
+      reportDeletion: 3,
       createNamespace: 2,
       putNamespace: 2,
       revokeToken: 1,

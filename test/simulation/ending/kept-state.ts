@@ -65,7 +65,7 @@ export const KEPT: Readonly<Record<string, string>> = {
   ShortStoreIds: '*',
   Status: '#lastHeld',
   StreamReceiver: '#origins',
-  StreamSender: '#followers #served',
+  StreamSender: '#followers #newSinceMs #served',
   SentClaims: '*',
   StrongWatchStaleness: '#scans',
   UnansweredPings: '#sent',

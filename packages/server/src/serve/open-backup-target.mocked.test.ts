@@ -29,6 +29,7 @@ const place: BackupTarget = {
 vi.mock('../adapters/backup/open-target.ts', () => ({
   openBackupTarget: async () => place,
   ensureAllowed: async () => {},
+  isAtOrBelow: async () => false,
 }));
 
 const PUBLIC_KEY = 'age1nct25jfjt7thkn4qelnt6clf98g6f92egg9keaf0jdjsmngqqu3qkkrwvy';
