@@ -289,7 +289,7 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^packages/[a-z]+/dist/|^test/(redis-clients|generated-client|frameworks)/' },
+    exclude: { path: '^packages/[a-z]+/dist/|^test/apps/(redis-clients|generated-client|frameworks)/' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],

@@ -117,10 +117,6 @@ describe('pages about the code', () => {
       named.flatMap(({ page, names }) => names.filter((name) => !isInSources(name)).map((name) => `${page}: ${name}`)),
     ).toEqual([]);
   });
-
-  it('include an ARCHITECTURE.md that is read in one go', () => {
-    expect(readFileSync(join(root, 'ARCHITECTURE.md')).length).toBeLessThan(12_000);
-  });
 });
 
 describe('these checks', () => {

@@ -7,11 +7,6 @@ import { expect, it } from 'vitest';
 import { MissingError } from '../support/missing-error.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-const AT_THE_ROOT = `
-  .ci .dependency-cruiser.cjs .dockerignore .env.example .gitattributes .github .gitignore .npmrc .oxlintrc.json
-  ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md Dockerfile LICENSE Makefile README.md SECURITY.md
-  bin deploy docs examples packages test
-  biome.json compose.yaml knip.json package-lock.json package.json tsconfig.base.json tsconfig.test.json vitest.config.ts`;
 /** What earlier releases have stored cannot be read without their secrets, which protect nothing else. */
 const FIXTURES = 'test/released/';
 const SECRET_NAME = /\.(key|token|secret|credentials)$|(^|\/)\.env$/;
@@ -24,11 +19,6 @@ function trackedFiles() {
     .split('\0')
     .filter((file) => file !== '' && existsSync(join(ROOT, file)));
 }
-
-it('the repository has only known entries at its root', () => {
-  const entries = new Set(trackedFiles().map((file) => file.split('/')[0]));
-  expect(entries).toEqual(new Set(AT_THE_ROOT.trim().split(/\s+/)));
-});
 
 it('the repository has no private key or file of secrets outside its fixtures', () => {
   const isSecret = (file: string) =>

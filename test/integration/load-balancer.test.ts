@@ -11,11 +11,11 @@ import {
   NGINX_OF_MANUAL,
   NGINX_WITHOUT_TICKETS,
   OF_MANUAL,
-} from '../proxies/configurations.ts';
-import { AUTHORIZED, clientAt, freshName, ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
-import { startProxy } from '../proxies/proxy.ts';
-import { ResponseCutter } from '../proxies/response-cutter.ts';
-import { SINGLE_WRITES, type SingleWrite, Trial } from '../proxies/single-writes.ts';
+} from '../apps/proxies/configurations.ts';
+import { AUTHORIZED, clientAt, freshName, ProxiedCluster, STRONG } from '../apps/proxies/proxied-cluster.ts';
+import { startProxy } from '../apps/proxies/proxy.ts';
+import { ResponseCutter } from '../apps/proxies/response-cutter.ts';
+import { SINGLE_WRITES, type SingleWrite, Trial } from '../apps/proxies/single-writes.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { ask } from '../support/http.ts';

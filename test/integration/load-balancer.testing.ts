@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it, vi } from 'vitest';
-import * as calls from '../proxies/client-calls.ts';
-import type { Configuration } from '../proxies/configurations.ts';
-import { clientAt, freshName, type ProxiedCluster, STRONG } from '../proxies/proxied-cluster.ts';
-import { startProxy } from '../proxies/proxy.ts';
-import { ResponseCutter } from '../proxies/response-cutter.ts';
-import { SINGLE_WRITES, Trial } from '../proxies/single-writes.ts';
+import * as calls from '../apps/proxies/client-calls.ts';
+import type { Configuration } from '../apps/proxies/configurations.ts';
+import { clientAt, freshName, type ProxiedCluster, STRONG } from '../apps/proxies/proxied-cluster.ts';
+import { startProxy } from '../apps/proxies/proxy.ts';
+import { ResponseCutter } from '../apps/proxies/response-cutter.ts';
+import { SINGLE_WRITES, Trial } from '../apps/proxies/single-writes.ts';
 
 /** 1,024 bytes, which take three times as many in a URL. */
 export const longKey = (beginning: string) =>

@@ -3,8 +3,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MeridianClient } from '@meridian/client/client';
-import { HAPROXY_OF_MANUAL, NGINX_OF_MANUAL, TCP_BALANCER } from '../proxies/configurations.ts';
-import { type RunningProxy, startProxy } from '../proxies/proxy.ts';
+import { HAPROXY_OF_MANUAL, NGINX_OF_MANUAL, TCP_BALANCER } from '../apps/proxies/configurations.ts';
+import { type RunningProxy, startProxy } from '../apps/proxies/proxy.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { runMeridian } from '../support/meridian-process.ts';

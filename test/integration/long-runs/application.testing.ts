@@ -13,7 +13,7 @@ type Env = Readonly<Record<string, string>>;
 
 const ENV = { ...process.env, NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '1', DO_NOT_TRACK: '1' };
 
-/** A copy of test/frameworks with its libraries. Its servers run until the test that started them ends. */
+/** A copy of test/apps/frameworks with its libraries. Its servers run until the test that started them ends. */
 export class Application {
   readonly #installed: string;
   readonly #directory: string;
@@ -22,7 +22,7 @@ export class Application {
   static async install(installed: string): Promise<Application> {
     const application = new Application(installed);
     const directory = application.#directory;
-    await cp(join(ROOT, 'test/frameworks'), directory, { recursive: true });
+    await cp(join(ROOT, 'test/apps/frameworks'), directory, { recursive: true });
     await runProgram(directory, 'npm', ['ci', '--prefer-offline', '--loglevel=error', '--no-audit', '--no-fund']);
     await symlink(join(installed, 'node_modules/meridian'), join(directory, 'node_modules/meridian'));
     return application;

@@ -1,9 +1,9 @@
 // @module-tag release/clients
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type GatewayRules, Network } from '../../runtimes/network.ts';
-import { type Runtime, startRuntime } from '../../runtimes/runtimes.ts';
-import type { Setup } from '../../runtimes/scenarios.ts';
+import { type GatewayRules, Network } from '../../apps/runtimes/network.ts';
+import { type Runtime, startRuntime } from '../../apps/runtimes/runtimes.ts';
+import type { Setup } from '../../apps/runtimes/scenarios.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 
 /** The lists of a gateway that does not expose `Meridian-Ticket`. */

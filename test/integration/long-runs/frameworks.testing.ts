@@ -3,7 +3,7 @@ import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { Application } from './application.testing.ts';
 
 /**
- * Runs the application of test/frameworks with the package that is installed in the directory `installed`. These are the basic checks.
+ * Runs the application of test/apps/frameworks with the package that is installed in the directory `installed`. These are the basic checks.
  * client-applications.test.ts has the others.
  */
 export function describeFrameworks(installed: () => string): void {

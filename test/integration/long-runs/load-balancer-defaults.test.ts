@@ -1,7 +1,7 @@
 // @module-tag release/clients
 
-import { CONFIGURATIONS, OF_MANUAL } from '../../proxies/configurations.ts';
-import { ProxiedCluster } from '../../proxies/proxied-cluster.ts';
+import { CONFIGURATIONS, OF_MANUAL } from '../../apps/proxies/configurations.ts';
+import { ProxiedCluster } from '../../apps/proxies/proxied-cluster.ts';
 import { itRunsClientBehind } from '../load-balancer.testing.ts';
 
 itRunsClientBehind(

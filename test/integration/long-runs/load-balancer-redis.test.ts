@@ -7,13 +7,13 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { haproxyWithRedis } from '../../proxies/configurations.ts';
-import { type RunningProxy, startProxy } from '../../proxies/proxy.ts';
+import { haproxyWithRedis } from '../../apps/proxies/configurations.ts';
+import { type RunningProxy, startProxy } from '../../apps/proxies/proxy.ts';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { requireDownload } from '../../support/requirements.ts';
 
-/** What `test/redis-clients/steady-load.mjs` prints for each client library. */
+/** What `test/apps/redis-clients/steady-load.mjs` prints for each client library. */
 interface Outcome {
   readonly acknowledged: number;
   readonly applied: number;
@@ -35,7 +35,7 @@ beforeAll(async () => {
   // The load balancer knows the first three. The fourth lets keys keep three replicas when one node is removed.
   cluster = await newCluster({ us: ['us-1', 'us-2', 'us-3', 'us-4'] });
   const clients = join(cluster.directory, 'clients');
-  cpSync(join(import.meta.dirname, '../../redis-clients'), clients, { recursive: true });
+  cpSync(join(import.meta.dirname, '../../apps/redis-clients'), clients, { recursive: true });
   const installed = spawnSync('npm', ['ci', '--loglevel=error', '--no-audit'], { cwd: clients, encoding: 'utf8' });
   expect(installed.status, installed.stderr).toBe(0);
   redisPorts = await cluster.startAllWithRedis(() => ({ args: STOP_DELAY }));

@@ -81,7 +81,7 @@ describe.each([
 
   /** Returns the value or error code that each client got. `update` adds one, and its merge is the sum. */
   async function call(namespace: string, method: string, more: object = {}): Promise<unknown[]> {
-    program ??= await build('call', helper, await readFile(join(ROOT, 'test/other-languages', driver), 'utf8'));
+    program ??= await build('call', helper, await readFile(join(ROOT, 'test/apps/other-languages', driver), 'utf8'));
     const nodes = [`http://${proxyAddress()}`, cluster.url('tokyo-1')];
     const described = { nodes, namespace, strong: namespace === 'strong', method, key, clients: 1, ...more };
     return JSON.parse(await program(JSON.stringify(described))) as unknown[];
@@ -166,7 +166,7 @@ it('serves a client that was generated from its description', async () => {
   const alone = await newCluster({ us: ['us-1'] });
   try {
     const directory = join(alone.directory, 'generated');
-    await cp(join(ROOT, 'test/generated-client'), directory, { recursive: true });
+    await cp(join(ROOT, 'test/apps/generated-client'), directory, { recursive: true });
     await Promise.all([alone.startAll(), runProgram(directory, 'npm', ['ci', '--ignore-scripts', '--no-audit'])]);
     await writeFile(join(directory, 'openapi.json'), await (await fetch(`${alone.url('us-1')}/openapi.json`)).text());
     const generator = 'node_modules/.bin/openapi-ts';

@@ -7,7 +7,7 @@ import { php } from '../../support/php.ts';
 import { pythonWithRedisClients, requireSystemPackage } from '../../support/system-packages.ts';
 import { type Command, startWebProgram, type WebProgram } from '../../support/web-program.ts';
 
-const APPS = join(import.meta.dirname, '../../redis-apps');
+const APPS = join(import.meta.dirname, '../../apps/redis-apps');
 /**
  * Each application runs in two processes, which use these nodes. An eventual namespace decides about locks and limits in
  * each region by itself, so there both processes are in one region.

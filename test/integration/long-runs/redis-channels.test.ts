@@ -44,7 +44,7 @@ afterAll(() => cluster?.remove());
 it("serves socket.io's Redis adapters between three regions", async () => {
   requireDownload('packages from npm');
   const cwd = join(cluster.directory, 'clients');
-  cpSync(join(import.meta.dirname, '../../redis-clients'), cwd, { recursive: true });
+  cpSync(join(import.meta.dirname, '../../apps/redis-clients'), cwd, { recursive: true });
   const run = (program: string, ...args: readonly string[]) =>
     promisify(execFile)(program, args, { cwd, timeout: 500_000 }).then(
       ({ stdout }) => stdout,

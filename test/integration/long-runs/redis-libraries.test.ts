@@ -18,7 +18,9 @@ beforeAll(async () => {
   const client = cluster.client('us-1');
   await client.putNamespace('one-store', { partitionBy: 'namespace' });
   await client.putNamespace('two-stores', { partitionBy: 'tag', atomicOnly: false });
-  cpSync(join(import.meta.dirname, '../../redis-clients'), join(cluster.directory, 'clients'), { recursive: true });
+  cpSync(join(import.meta.dirname, '../../apps/redis-clients'), join(cluster.directory, 'clients'), {
+    recursive: true,
+  });
   run('npm', 'ci', '--loglevel=error', '--no-audit');
 });
 afterAll(() => cluster?.remove());

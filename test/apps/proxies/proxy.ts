@@ -4,11 +4,11 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { cacheDirectory } from '../support/cache-directory.ts';
-import { eventually } from '../support/eventually.ts';
-import { freeBasePort } from '../support/free-ports.ts';
-import { ask } from '../support/http.ts';
-import { requireSystemPackage } from '../support/system-packages.ts';
+import { cacheDirectory } from '../../support/cache-directory.ts';
+import { eventually } from '../../support/eventually.ts';
+import { freeBasePort } from '../../support/free-ports.ts';
+import { ask } from '../../support/http.ts';
+import { requireSystemPackage } from '../../support/system-packages.ts';
 import type { Configuration } from './configurations.ts';
 
 export interface RunningProxy extends AsyncDisposable {

@@ -1,5 +1,5 @@
-import type { Certificate } from '../support/certificates.ts';
-import { Section } from '../support/manual.ts';
+import type { Certificate } from '../../support/certificates.ts';
+import { Section } from '../../support/manual.ts';
 
 export interface Place {
   /** Where the proxy listens, as `host:port`. */

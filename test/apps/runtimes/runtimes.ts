@@ -4,9 +4,9 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 import { build } from 'rolldown';
-import { filledOnce } from '../support/cache-directory.ts';
-import { runProgram } from '../support/installed-packages.ts';
-import { requireSystemPackage } from '../support/system-packages.ts';
+import { filledOnce } from '../../support/cache-directory.ts';
+import { runProgram } from '../../support/installed-packages.ts';
+import { requireSystemPackage } from '../../support/system-packages.ts';
 import type * as scenarios from './scenarios.ts';
 
 export interface Runtime extends AsyncDisposable {

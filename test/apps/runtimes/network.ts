@@ -8,7 +8,7 @@ import {
   type ServerResponse,
 } from 'node:http';
 import { RESULT_OF_PATH_PREFIX } from '@meridian/core/base/write-id';
-import { freeBasePort } from '../support/free-ports.ts';
+import { freeBasePort } from '../../support/free-ports.ts';
 
 /**
  * - `lost-response`: the next write is applied, and its connection closes without a response.

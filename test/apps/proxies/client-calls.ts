@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { MeridianClient } from '@meridian/client/client';
 import { expect } from 'vitest';
-import { eventually } from '../support/eventually.ts';
-import { Watching } from '../support/watching.ts';
+import { eventually } from '../../support/eventually.ts';
+import { Watching } from '../../support/watching.ts';
 import { freshName, STRONG } from './proxied-cluster.ts';
 
 const BYTES = Uint8Array.of(0, 255, 10);

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { type ClientOptions, MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll } from 'vitest';
-import { type Cluster, newCluster } from '../support/cluster.ts';
-import { eventually } from '../support/eventually.ts';
+import { type Cluster, newCluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/eventually.ts';
 import type { Configuration } from './configurations.ts';
 import { type RunningProxy, startProxy } from './proxy.ts';
 
