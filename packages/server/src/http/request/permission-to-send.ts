@@ -35,7 +35,8 @@ function minimumPermissionsFor(request: FastifyRequest): readonly (RequiredPermi
   // The permission that a prefix deletion needs depends on whether it is a dry run.
   if (request.method === 'DELETE' && /\/kv\/?$/.test(path)) return [{ somewhereIn: namespace }];
   // These requests specify their keys in the body.
-  if (/\/(?:kv\/batch|transaction|deletions)$/.test(path)) return [{ somewhereIn: namespace }];
+  if (/\/(?:kv\/batch|transaction)$/.test(path)) return [{ somewhereIn: namespace }];
+  if (path.endsWith('/deletions')) return [{ somewhereIn: namespace, verb: 'delete' }];
   if (/\/(?:kv\/?|ledger\/restore)$/.test(path)) return [{ somewhereIn: namespace, verb: 'write' }];
   return [path.startsWith('/namespaces/') ? { verb: 'admin', namespace } : { verb: 'admin' }];
 }
