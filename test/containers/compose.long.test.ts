@@ -33,12 +33,15 @@ it('does what the README says, with the classic builder', async () => {
 });
 
 it('does what the page on Docker says, with BuildKit', async () => {
-  const [start = '', request = '', failures = ''] = blocksOf('operations/docker.md', 'Three regions on one machine');
+  const [start = '', request = '', failures = ''] = blocksOf(
+    'operations/containers.md',
+    'Three regions on one machine',
+  );
   expect(await engine.run(start, BUILDKIT)).toContain('{"items":1}');
   expect(await engine.run('docker history meridian')).toContain('buildkit');
   expect(await engine.run(request)).toContain('"value":{"items":1}');
   expect(await engine.run('curl -s http://127.0.0.1:8001/kv/cart')).toContain('UNAUTHENTICATED');
-  expect(await engine.run(blocksOf('operations/docker.md', 'Restoring').join(''))).toContain(
+  expect(await engine.run(blocksOf('operations/containers.md', 'Restoring').join(''))).toContain(
     'The backup restores: 1 key',
   );
   await engine.run(failures);

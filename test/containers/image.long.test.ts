@@ -13,7 +13,7 @@ import { Section } from '../support/manual.ts';
 import { BUILDKIT, Engine } from './engine.ts';
 
 const engine = new Engine();
-const [build = '', runOneNode = ''] = new Section('operations/docker.md', 'The image').blocks('sh');
+const [build = '', runOneNode = ''] = new Section('operations/containers.md', 'The image').blocks('sh');
 
 beforeAll(async () => {
   await engine.start('node');
@@ -92,7 +92,7 @@ describe('one node on an embedded store', () => {
 
 describe('the service `secrets` of compose.yaml', () => {
   const file = parseClusterFile('/etc/meridian/cluster.yaml', read('deploy/compose/cluster.yaml'));
-  const install = new Section('operations/docker.md', 'Secrets').quoted('docker compose run');
+  const install = new Section('operations/containers.md', 'Secrets').quoted('docker compose run');
   const textsIn = (directory: string) =>
     Object.fromEntries(readdirSync(directory).map((name) => [name, readFileSync(join(directory, name), 'utf8')]));
 
@@ -143,7 +143,7 @@ describe('the service `secrets` of compose.yaml', () => {
     const made = await makeSecrets();
     expect(await start()).toEqual({ ...first, cluster: made.cluster, 'admin-token': made['admin-token'] });
     expect(await engine.run(`${install} 2>&1`)).toContain('Ignoring deploy/compose/secrets/us-database');
-    await engine.run(new Section('operations/docker.md', 'Secrets').quoted('docker volume rm'));
+    await engine.run(new Section('operations/containers.md', 'Secrets').quoted('docker volume rm'));
     expect(await start()).toMatchObject({ 'us-database': made['us-database'] });
   });
 

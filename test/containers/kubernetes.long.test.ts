@@ -16,7 +16,7 @@ const PODS = REGIONS.map((region) => `${region}-node-0`);
 const START_MS_MAX = 1_200_000;
 const kubernetes = new Kubernetes();
 const shop = new Shop(kubernetes);
-const section = (heading: string) => new Section('operations/kubernetes.md', heading);
+const section = (heading: string) => new Section('operations/containers.md', heading);
 const kubectl = (words: string) => kubernetes.run(`kubectl -n meridian ${words}`);
 const meridian = (pod: string, words: string) => kubectl(`exec ${pod} -- meridian ${words}`);
 const ofPods = async (path: string) => (await kubectl(`get pods -o 'jsonpath={.items[*]${path}}'`)).split(' ');

@@ -135,7 +135,7 @@ it('the first example starts without anything outside, and a drain takes one nod
   const hosts = built.pods.map(({ name, set }) => `${name}.${set.serviceName}.meridian.svc.cluster.local`);
   for (const port of ['http', 'peer'] as const)
     expect(nodes.map((node) => hostOf(node[port])).toSorted()).toEqual(hosts.toSorted());
-  const page = read('docs/operations/kubernetes.md');
+  const page = read('docs/operations/containers.md');
   expect(new Set(page.match(/[a-z][a-z-]+-node-\d(?<!region-node-0)/g))).toEqual(
     new Set([...nodes.map(({ name }) => name), ADDED_NODE]),
   );

@@ -8,8 +8,8 @@ import { compose, exposed, image, read, root, services, VARIABLES } from './depl
 import { environmentOf, lastOf } from './dockerfile.ts';
 
 describe('docs/operations', () => {
-  const docker = read('docs/operations/docker.md');
-  const kubernetes = read('docs/operations/kubernetes.md');
+  const [docker = '', kubernetes = ''] = read('docs/operations/containers.md').split(/^## Kubernetes$/m);
+  const [database = '', cache = ''] = read('docs/operations/postgres.md').split(/^## The Redis cache$/m);
   const wordsAfter = (page: string, before: RegExp): readonly string[] =>
     [...page.matchAll(before)].map(([, word = '']) => word);
 
@@ -49,7 +49,7 @@ describe('docs/operations', () => {
     );
     const urls = pages.flatMap((page) => wordsAfter(page, /"(postgres:\/\/[^"]{4,})"/g));
     expect(urls.map((url) => parsePostgresUrl(url).host)).toHaveLength(5);
-    const rows = [...read('docs/operations/postgres.md').matchAll(/^\| ((?:`[a-z_]+`(?:, )?)+) \| (\S+)/gm)];
+    const rows = [...database.matchAll(/^\| ((?:`[a-z_]+`(?:, )?)+) \| (\S+)/gm)];
     const told = new Map(
       rows.flatMap(([, names = '', fallback = '']) => wordsAfter(names, /`(\w+)`/g).map((name) => [name, fallback])),
     );
@@ -71,17 +71,14 @@ describe('docs/operations', () => {
   });
 
   it('tells of each parameter of a cache, with its default', () => {
-    const page = read('docs/operations/redis-cache.md');
-    const rows = [...page.matchAll(/^\| `([a-z_]+)` \| `(\S+)` \|/gm)].map(([, name = '', fallback = '']) => [
+    const rows = [...cache.matchAll(/^\| `([a-z_]+)` \| `(\S+)` \|/gm)].map(([, name = '', fallback = '']) => [
       name,
       fallback,
     ]);
     const given = new URLSearchParams(rows);
     expect(parseRedisUrl(`redis://h?${given}`)).toEqual(parseRedisUrl('redis://h'));
     expect(() => parseRedisUrl('redis://h?no_such=1')).toThrow(`expected one of ${[...given.keys()].join(', ')}`);
-    const urls = [page, read('docs/operations/scaling-a-region.md')].flatMap((text) =>
-      wordsAfter(text, /"(redis:\/\/[^"]+)"/g),
-    );
+    const urls = [database, cache].flatMap((text) => wordsAfter(text, /"(redis:\/\/[^"]+)"/g));
     expect(urls.map((url) => parseRedisUrl(url).servers.length)).toEqual([1, 1, 1]);
   });
 });

@@ -19,7 +19,7 @@ import { systemRandom } from '../../support/system-random.ts';
 /** The user and the permissions from the manual. */
 const [, LOGIN = '', RIGHTS = ''] =
   /^ACL SETUSER (\S+) on >password (.*)$/m.exec(
-    readFileSync(new URL('../../../docs/operations/redis-cache.md', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../../docs/operations/postgres.md', import.meta.url), 'utf8'),
   ) ?? [];
 
 /** Runs all operations of a node with these permissions. Returns what the servers rejected. */

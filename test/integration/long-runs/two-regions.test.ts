@@ -1,14 +1,14 @@
 // @module-tag release/operations
 
-// The shape that docs/operations/two-regions.md recommends. `recovery-layout.test.ts` plays the loss of a region.
+// The shape that docs/operations/sizing.md recommends for two regions. `recovery-layout.test.ts` plays the loss of one.
 
-import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster, type Shape } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
+import { Section } from '../../support/manual.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 
-const PAGE = readFileSync(new URL('../../../docs/operations/two-regions.md', import.meta.url), 'utf8');
+const COMMANDS = new Section('operations/sizing.md', 'Two regions').commands();
 
 async function started(shape: Shape) {
   const cluster = await newCluster(shape);
@@ -34,7 +34,7 @@ async function started(shape: Shape) {
 it('with a small node at a third site, everything works while a region is away', async () => {
   const { cluster, meridian, until } = await started({ us: ['us-1'], eu: ['eu-1'], third: ['third-1'] });
   const said: string[] = [];
-  for (const [, line = ''] of PAGE.matchAll(/^meridian (.+)$/gm)) said.push(await until(line));
+  for (const command of COMMANDS) said.push(await until(command.replace(/^meridian /, '')));
   expect(said.at(-1)).toContain('orders: it survives the loss of any one store, zone or region');
   await until('put order 1 --namespace orders');
   const hasMoved = async () => (await cluster.client('eu-1').layoutChange()).phase === 'stable';
