@@ -4,12 +4,14 @@ import { expect, it } from 'vitest';
 import { STATE_GROUPS } from '../../packages/client/src/reports/state-groups.ts';
 
 it('the manual has each state of a node, in the words of the node and in the group that status shows', () => {
-  const page = readFileSync(new URL('../../docs/operations/node-states.md', import.meta.url), 'utf8');
-  const rows = page
-    .split(/^## /m)
-    .flatMap((section) =>
-      [...section.matchAll(/^\| \[?`([a-z-]+)`\S* \| (.+?) \| (.*?) \| (.+?) \|$/gm)].map((row) => [
-        section.split('\n')[0],
+  const page = readFileSync(new URL('../../docs/operations/runbooks.md', import.meta.url), 'utf8');
+  const table = page.split(/^#+ /m).find((section) => section.startsWith('Node states\n')) ?? '';
+  // A row in bold begins a group. The last column is the action.
+  const rows = table
+    .split(/^\| \*\*/m)
+    .flatMap((group) =>
+      [...group.matchAll(/^\| `([a-z-]+)` \| (.+?) \| (.*?) \| (.+?) \| .+ \|$/gm)].map((row) => [
+        group.split('**')[0],
         ...row.slice(1),
       ]),
     );

@@ -142,7 +142,7 @@ it.for<Setup>([{ replicas: 1, regions: { ...THREE_REGIONS, 'eu-central': ['eu-1'
   'with $replicas replicas, deleted keys come back from a copy of one store',
   async (setup, test) => {
     const play = await Rehearsal.begin(setup, test);
-    const page = section('A copy of one store');
+    const page = new Section('operations/runbooks.md', 'A copy of one store');
     if (setup.replicas === 3) {
       // From now on, the stores hold a layout with the addresses of all nodes.
       await play.client().putNamespace('default', { placement: { 'eu-central': 1 } });

@@ -1,6 +1,6 @@
 /**
  * A node's abnormal states, grouped by the operator action that they require.
- * `docs/operations/node-states.md` has a section for each group. The less obvious states:
+ * `docs/operations/runbooks.md` has a table of them. The less obvious states:
  * - `verifying`: the node is checking with its peers that its disk was not rolled back.
  * - `disputed`: its cluster file differs from a peer's, and no layout is agreed yet.
  * - `refused`: other nodes reject it. `refused-empty`: another node rejects it, and it has no data yet.

@@ -1,6 +1,6 @@
 // Decides when a node may read, write, replicate, *vote* (act as a Paxos acceptor) or be *ready* (pass the check of
 // load balancers). `NodeFacts` are the inputs, `RULES` maps them to named states, and `NodeStatus` derives what the
-// node may do. The server's `node/store/health/live-facts.ts` supplies the facts, and docs/operations/node-states.md
+// node may do. The server's `node/store/health/live-facts.ts` supplies the facts, and docs/operations/runbooks.md
 // has the states for operators.
 //
 // Two conditions of a store recur below:

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, type TestCluster } from '../cluster.testing.ts';
 
-const PAGE = new URL('../../../../../docs/operations/background-jobs.md', import.meta.url);
+const PAGE = new URL('../../../../../docs/operations/monitoring.md', import.meta.url);
 
 const jobsOf = (cluster: TestCluster, node = 'us-1') => cluster.node(node).metrics().jobs();
 const lagging = (cluster: TestCluster, node?: string) => jobsOf(cluster, node).filter(({ lagMs }) => lagMs > 5_000);
@@ -15,7 +15,9 @@ it('a node runs the jobs that the manual lists', () =>
   onCluster(
     { us: 1 },
     async (cluster) => {
-      const listed = [...readFileSync(PAGE, 'utf8').matchAll(/^\| `(.+?)` \|/gm)].map(([, name]) => name);
+      const sections = readFileSync(PAGE, 'utf8').split(/^## /m);
+      const section = sections.find((text) => text.startsWith('Background jobs\n')) ?? '';
+      const listed = [...section.matchAll(/^\| `(.+?)` \|/gm)].map(([, name]) => name);
       expect(jobsOf(cluster).map(({ name }) => name.replace(':main', ':TARGET'))).toEqual(listed.sort());
     },
     withBackup,
