@@ -1,6 +1,8 @@
-# Appended to the guide's helper. Makes the call that the argument describes, and prints its value or error code.
-import sys
+# Uses the helper in examples/python. Makes the call that the argument describes, and prints its value or error code.
+import json, sys, time
 from concurrent.futures import ThreadPoolExecutor
+
+from meridian import Meridian, Problem
 
 call = json.loads(sys.argv[1])
 

@@ -1,6 +1,7 @@
 // @module-tag release/clients
 
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -50,7 +51,8 @@ type Program = (...args: string[]) => Promise<string>;
 
 async function pythonProgram(name: string, helper: string, source: string): Promise<Program> {
   requireSystemPackage('python3');
-  await writeFile(join(cluster.directory, `${name}.py`), helper + source);
+  await writeFile(join(cluster.directory, 'meridian.py'), helper);
+  await writeFile(join(cluster.directory, `${name}.py`), source);
   return (...args) => runProgram(cluster.directory, 'python3', [`${name}.py`, ...args]);
 }
 
@@ -63,14 +65,12 @@ async function goProgram(name: string, helper: string, source: string): Promise<
   return (...args) => runProgram(cluster.directory, join(cluster.directory, name), args);
 }
 
-const guide = await readFile(join(ROOT, 'docs/guide/python-and-go.md'), 'utf8');
-
 describe.each([
-  ['python', 'call.py', pythonProgram],
-  ['go', 'call.go', goProgram],
-])('the helper for %s', (language, driver, build) => {
-  const blocks = [...guide.matchAll(/^```(\w+)\n(.*?)^```/gms)].filter(([, name]) => name === language);
-  const [helper = '', ...examples] = blocks.map(([, , block]) => block);
+  ['python', 'py', pythonProgram],
+  ['go', 'go', goProgram],
+])('the helper for %s', (language, extension, build) => {
+  const example = (name: string) => readFileSync(join(ROOT, 'examples', language, `${name}.${extension}`), 'utf8');
+  const [helper, driver] = [example('meridian'), `call.${extension}`];
   let program: Program | undefined;
   let [key, keys] = ['', 0];
   beforeEach(() => {
@@ -88,8 +88,7 @@ describe.each([
   }
 
   it('runs the examples, which print what their comments say', async () => {
-    const source = examples
-      .join('\n')
+    const source = example('shop')
       .replace('127.0.0.1:8001', proxyAddress())
       .replace('127.0.0.1:8003', cluster.place('tokyo-1').http);
     const comments = [...source.matchAll(/(?:print|Println)\(.*\) +(?:#|\/\/) (.*)/g)].map(([, line]) => `${line}\n`);

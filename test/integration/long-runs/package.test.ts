@@ -3,7 +3,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   copyOfRepository,
@@ -13,6 +13,7 @@ import {
   ROOT,
   runProgram,
 } from '../../support/installed-packages.ts';
+import { examplesLinkedBy } from '../../support/linked-examples.ts';
 import { demoFrom } from './installed-demo.testing.ts';
 
 const PROGRAM = `
@@ -78,14 +79,21 @@ describe('the packages, installed outside of the checkout', () => {
       await meridian('put', 'price', '1.0');
       expect((await meridian('get', 'price')).trim()).toBe('1.0');
 
-      for (const page of ['client', 'recipes', 'watch', 'locks', 'transactions'])
+      for (const page of ['client', 'watch', 'strong'])
         await writeFile(join(client, `${page}.ts`), await examplesOf(page, endpoints));
+      const recipes: string[] = [];
+      for (const file of examplesLinkedBy(await readFile(join(ROOT, 'docs/guide/recipes.md'), 'utf8'))) {
+        await writeFile(join(client, basename(file)), forCluster(await readFile(join(ROOT, file), 'utf8'), endpoints));
+        recipes.push(basename(file));
+      }
       await compile(client, main, 'typed.ts');
-      await compile(client, EXAMPLES_PROJECT, 'client.ts', 'recipes.ts', 'watch.ts', 'locks.ts', 'transactions.ts');
+      await compile(client, EXAMPLES_PROJECT, 'client.ts', ...recipes, 'watch.ts', 'strong.ts');
       const printed = async (page: string) => (await runProgram(client, process.execPath, [`${page}.ts`])).split('\n');
       const nodes = expect.stringMatching(/^http:/) as string;
       expect(await printed('client')).toEqual(['3', 'cart:7', '2 7.9', nodes, "{ name: 'Ada' }", '']);
-      expect(await printed('recipes')).toEqual([
+      let output = '';
+      for (const recipe of recipes) output += await runProgram(client, process.execPath, [recipe]);
+      expect(output.split('\n')).toEqual([
         '{ items: { tea: 2 } }',
         "{ user: 'ada', theme: 'dark' }",
         'undefined',
@@ -117,8 +125,7 @@ describe('the packages, installed outside of the checkout', () => {
         '',
       ]);
       expect(await printed('watch')).toEqual(['4', 'order/17 { items: 2 }', 'order/17', '']);
-      expect(await printed('locks')).toEqual(['written by holder 1', '']);
-      expect(await printed('transactions')).toEqual(['70', 'a out-of-bounds', '']);
+      expect(await printed('strong')).toEqual(['70', 'a out-of-bounds', 'written by holder 1', '']);
     });
   });
 
@@ -157,9 +164,14 @@ describe('the packages, installed outside of the checkout', () => {
 /** The examples of a page of the guide as one program, for a cluster of two regions with these endpoints. */
 async function examplesOf(page: string, endpoints: readonly string[]): Promise<string> {
   const guide = await readFile(join(ROOT, `docs/guide/${page}.md`), 'utf8');
-  const examples = [...guide.matchAll(/^```ts\n(.*?)^```/gms)].map(([, example]) => example);
-  return examples
-    .join('')
+  const reference = page === 'client' ? await readFile(join(ROOT, 'docs/reference/client.md'), 'utf8') : '';
+  const examples = [...(guide + reference).matchAll(/^```ts\n(.*?)^```/gms)].map(([, example]) => example);
+  return forCluster(examples.join(''), endpoints);
+}
+
+/** Points a program for the demo at the standalone client, and at two regions with these endpoints. */
+function forCluster(program: string, endpoints: readonly string[]): string {
+  return program
     .replaceAll("'meridian/client'", "'@meridian/client'")
     .replaceAll("'ap-northeast'", "'us-east'")
     .replaceAll(/http:\/\/127\.0\.0\.1:800(\d)/g, (_url, node) => endpoints[node % 2] as string);

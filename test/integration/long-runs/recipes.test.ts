@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { newCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ROOT } from '../../support/installed-packages.ts';
+import { examplesLinkedBy } from '../../support/linked-examples.ts';
 
 /** The functions of the recipes, and of the client's guide. */
 interface Recipes {
@@ -47,7 +48,9 @@ interface Recipes {
 }
 
 const PAGE = readFileSync(join(ROOT, 'docs/guide/recipes.md'), 'utf8');
-const CLIENT_PAGE = readFileSync(join(ROOT, 'docs/guide/client.md'), 'utf8');
+const SOURCES = [...examplesLinkedBy(PAGE), 'docs/guide/client.md', 'docs/reference/client.md']
+  .map((file) => readFileSync(join(ROOT, file), 'utf8'))
+  .join('');
 const DECLARATIONS = /^const [A-Z_]+ = .*?$|^(?:async )?function (\w+).*?^\}$/gms;
 const SIX_DAYS_MS = 6 * 86_400_000;
 
@@ -60,9 +63,9 @@ class StoppedDate extends Date {
   }
 }
 
-/** The application of one region, with the functions as the page prints them. */
+/** The application of one region, with the functions as the programs and the client's pages have them. */
 function applicationIn(region: string) {
-  const found = [...(PAGE + CLIENT_PAGE).matchAll(DECLARATIONS)];
+  const found = [...SOURCES.matchAll(DECLARATIONS)];
   const source = stripTypeScriptTypes(found.map(([text]) => text).join('\n'));
   const clients = {
     nearby: cluster.client(region),

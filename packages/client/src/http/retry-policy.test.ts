@@ -117,7 +117,7 @@ describe('the table of the manual', () => {
     'same node after `Retry-After`': [1, 'a a', 2, 'succeeds'],
     fails: [1, 'a', 0, 'fails'],
   };
-  const page = readFileSync(new URL('../../../../docs/guide/client.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../docs/reference/client.md', import.meta.url), 'utf8');
   const lines = /^\| failure \|.*?\n\n/ms.exec(page)?.[0].trim().split('\n').slice(2) ?? [];
   const rows = lines.map((line) => line.slice(2, -2).split(' | '));
 

@@ -1,5 +1,5 @@
 // The retry policy: decides when a call is retried, on which node, and when it ends. Pure logic: callers pass the time,
-// and execute the steps. "Errors and retries" in docs/guide/client.md states the same rules for users.
+// and execute the steps. "Retries" in docs/reference/client.md states the same rules for users.
 //
 // Each send of a call is an *attempt*. A write is *in doubt* while an attempt without a definite result may have been
 // applied, or may still be. Another attempt is then safe only if it cannot apply the write twice.
