@@ -27,7 +27,7 @@ const exemptions = Object.entries({ laws: LAW_EXEMPTIONS, mixed: MIXED_EXEMPTION
 );
 
 /** The first has what an ordinary application meets, and the second the rest. */
-const PAGES = ['docs/guide/known-limitations.md', 'docs/internals/edge-cases.md'];
+const PAGES = ['docs/guide/guarantees.md', 'docs/reference/merge-edge-cases.md'];
 
 const limitations = PAGES.map((page) => readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8'))
   .flatMap((text) => text.split(/^(?=#+ )/m))

@@ -56,7 +56,7 @@ it.each(pages)('the commands of %s can be pasted into zsh', (page) => {
 
 describe('this check', () => {
   it('finds the pages, and shell blocks in lists too', () => {
-    expect(pages).toEqual(expect.arrayContaining(['README.md', 'docs/guide/locks.md', 'packages/client/README.md']));
+    expect(pages).toEqual(expect.arrayContaining(['README.md', 'docs/guide/strong.md', 'packages/client/README.md']));
     expect(shellBlocksOf('```yaml\na\n```\n1. Run:\n   ```sh\n   b\n   ```\n')).toEqual(['   b\n']);
   });
 

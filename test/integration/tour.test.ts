@@ -15,7 +15,7 @@ const ROOT = resolve(import.meta.dirname, '../..');
 /** Blocks that only prepare the shell. Each later block runs in a new shell, and so begins with them. */
 const SHELL_SETUP = /^(?:(?:export|unset|\w+\(\)) .*\n)+$/;
 /** The page says that these take a moment to show their result. */
-const READ_THAT_MAY_LAG = /^meridian (?:get|inspect) \S+\n$/;
+const READ_THAT_MAY_LAG = /^\w+ (?:get|inspect) \S+(?: --consistency quorum)?\n$/;
 
 /** The arguments of `meridian` for a command such as `make run ENGINE=postgres FLAGS="--secure"`. */
 function demoArguments(command: string): string[] {
@@ -43,6 +43,7 @@ it('the commands of docs/tour.md print what the page shows, and leave the demo h
     await rm(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   let setup = '';
+  let isSplit = false;
   for (const { commands, shown } of stepsOf(onFreePorts)) {
     const run = () => expectOutput(setup + commands, shown, directory);
     if (commands.startsWith('make run')) {
@@ -54,6 +55,7 @@ it('the commands of docs/tour.md print what the page shows, and leave the demo h
     } else if (SHELL_SETUP.test(commands)) setup += commands;
     else if (READ_THAT_MAY_LAG.test(commands)) await eventually(() => run().then(() => true), { what: commands });
     else await run();
-    if (!commands.startsWith('make run')) await expectHealthy(setup, directory);
+    if (commands.includes(' wan ')) isSplit = !commands.includes(' wan heal');
+    if (!isSplit && !commands.startsWith('make run')) await expectHealthy(setup, directory);
   }
 });

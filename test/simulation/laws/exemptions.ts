@@ -1,6 +1,6 @@
 /**
  * All that the laws let pass, each with a history that breaks a law without it. One that a user can notice is explained in
- * docs/guide/known-limitations.md or docs/internals/edge-cases.md. `history-text.ts` explains the form of the histories.
+ * docs/guide/guarantees.md or docs/reference/merge-edge-cases.md. `history-text.ts` explains the form of the histories.
  */
 export const EXEMPTIONS = {
   // Law 1: replicas agree.

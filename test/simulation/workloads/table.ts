@@ -158,7 +158,7 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     faultsMs: 16_000,
     restMs: 3_000,
     // Its check is that every other store keeps its rows, which these faults rightly take away. Some pairs also lose keys
-    // before the loss is detected ("Lost rows" in docs/internals/edge-cases.md). For the time after that, see
+    // before the loss is detected ("Lost rows" in docs/reference/merge-edge-cases.md). For the time after that, see
     // scenarios/last-good-copy.ts and scenarios/incomplete-moves.ts.
     excludes: ['lost-disks', 'retirements', 'layout-changes', 'namespace-moves'],
   },

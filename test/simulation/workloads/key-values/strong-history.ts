@@ -89,7 +89,7 @@ export class StrongHistory {
 
 /**
  * Writes whose values may show again after a delete without a context. It removes only what it has seen, and a concurrent value
- * that another one had replaced may then come back (docs/internals/edge-cases.md).
+ * that another one had replaced may then come back (docs/reference/merge-edge-cases.md).
  */
 function shownAgain(
   { f, input, outcome, key, calledAt, returnedAt }: Operation,
