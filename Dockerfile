@@ -1,4 +1,4 @@
-# The image for nodes and for the command line. See docs/operations/docker.md.
+# The image for nodes and for the command line. See docs/operations/containers.md.
 # It must build with the classic builder too, so it uses nothing that only BuildKit has.
 
 # The same version as in packages/runtime/package.json, which the tests use.

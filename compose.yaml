@@ -1,4 +1,4 @@
-# Three regions on one machine, each with two nodes that share one PostgreSQL and one Redis. See docs/operations/docker.md.
+# Three regions on one machine, each with two nodes that share one PostgreSQL and one Redis. See docs/operations/containers.md.
 #   docker compose up --build
 name: meridian
 

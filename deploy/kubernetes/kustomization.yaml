@@ -1,4 +1,4 @@
-# Three regions with embedded stores in one Kubernetes cluster. See docs/operations/kubernetes.md.
+# Three regions with embedded stores in one Kubernetes cluster. See docs/operations/containers.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: meridian

@@ -96,6 +96,12 @@ describe('the documentation', () => {
     expect(pages.filter((page) => page.startsWith('docs/') && !listed.includes(page))).toEqual([]);
   });
 
+  it('needs no page about the code for its users', () => {
+    const userPages = pages.filter((page) => /^docs\/(tour|guide|operations|reference)/.test(page));
+    const links = userPages.flatMap((page) => relativeLinks(proseOf(page)).map(({ target }) => `${page}: ${target}`));
+    expect(links.filter((link) => /(internals|decisions)\//.test(link))).toEqual([]);
+  });
+
   it('leads from the README to every page', () => {
     const reached = new Set(['README.md']);
     for (const page of reached) {

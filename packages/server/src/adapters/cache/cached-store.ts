@@ -30,7 +30,7 @@ import { type CommittedUpdate, cacheWritesOf, VALUES_SENT_MAX } from './write-th
 const CLOCK_AHEAD_MS_MAX = 1_000;
 /**
  * A node that lags further than this behind the other nodes' commits bypasses the cache. Normally the store and every other
- * node report commits at least twice per second. docs/operations/redis-cache.md guarantees this bound.
+ * node report commits at least twice per second. docs/operations/postgres.md guarantees this bound.
  */
 export const COMMIT_LAG_MS_MAX = 2_000;
 /**

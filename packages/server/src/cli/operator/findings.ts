@@ -162,7 +162,7 @@ function diskFindings({ nodes }: Examination): readonly CheckResult[] {
 }
 
 function databaseFindings({ regions }: Examination): readonly CheckResult[] {
-  return warningLines(regions).map((text) => advice(text, 'See docs/operations/scaling-a-region.md.'));
+  return warningLines(regions).map((text) => advice(text, 'See docs/operations/postgres.md.'));
 }
 
 function cpuFindings({ nodes, agreed }: Examination): readonly CheckResult[] {
