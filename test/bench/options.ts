@@ -98,7 +98,7 @@ export const HELP = `Compares Meridian with a bare Fastify route, with Garage an
                                    also write the costs of these clusters as a table and a chart
   npm run bench -- --json          print the figures as JSON
 
-docs/reference/benchmarks.md explains how each figure is measured.`;
+test/bench/README.md explains how each figure is measured.`;
 
 const ROUNDS_MAX = 15;
 const FULL = {
