@@ -106,7 +106,14 @@ export class ClusterClient {
 
   /** Records in the audit log that the caller has deleted keys with this prefix one by one. It deletes nothing. */
   async reportDeletion(namespace: string, prefix: string, deleted: number): Promise<void> {
-    await this.#requests.ask('POST', path`${namespacePath(namespace)}/deletions`, bodyFromFields({ prefix, deleted }));
+    await this.#requests.ask(
+      'POST',
+      path`${namespacePath(namespace)}/deletions`,
+      bodyFromFields({
+        prefix: validateArgument('prefix', prefix, TEXT),
+        deleted: validateArgument('deleted', deleted, NUMBER),
+      }),
+    );
   }
 
   /**

@@ -41,7 +41,7 @@ const OPTIONS: Arguments = {
   ...each(orNone(DURATION, null), 'timeoutMs', 'maxStalenessMs', 'progressMs'),
   ...each(orNone(LIMIT, null), 'pageSize', 'batchSize', 'count', 'limit', 'maxItems', 'retryForMs', 'waitMs'),
   ...each(orNone(TEXT, null), 'namespace', 'consistency', 'contentType', 'encoding', 'prefix', 'start', 'end'),
-  ...each(orNone(TEXT), 'key', 'publicKey', 'id'),
+  ...each(orNone(TEXT), 'key', 'publicKey', 'id', 'region'),
   ...each(orNone(HEADER), 'context', 'ifMatch', 'ifNoneMatch', 'token'),
   ...each(orNone(HEADER, null), 'valueContext', 'overlap', 'idempotencyKey'),
   ...each(
@@ -150,8 +150,9 @@ const CALLS: readonly (readonly [method: string, Arguments])[] = [
   ['lock', { key, 'work|options': WORK }],
   ['ledger', { key: orNone(TEXT) }],
   ['restore', { key, id: TEXT }],
+  ['reportDeletion', { ...namespace, prefix: TEXT, deleted: NUMBER }],
   ...WITHOUT_ARGUMENTS.map((method) => [method, {}] as const),
-  ...['namespace', 'namespaceId', 'dropNamespace'].map((method) => [method, namespace] as const),
+  ...['namespace', 'namespaceId', 'nodeRegion', 'dropNamespace'].map((method) => [method, namespace] as const),
   ...['putNamespace', 'createNamespace', 'prepareRestore'].map(
     (method) => [method, { ...namespace, settings: orNone(DATA) }] as const,
   ),

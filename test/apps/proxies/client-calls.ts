@@ -83,6 +83,8 @@ export async function callsOnNamespaces(client: MeridianClient): Promise<void> {
   expect(await client.namespace(name)).toMatchObject({ name, mode: 'eventual' });
   expect(await client.namespaces()).toContainEqual(expect.objectContaining({ name: STRONG }));
   const id = await client.namespaceId(name);
+  expect(await client.nodeRegion(name)).toEqual(expect.any(String));
+  await client.reportDeletion(name, 'a', 0);
   await client.put('a', 1, { namespace: name });
   expect((await client.sync({ namespace: name })).partitionsCompared).toBeGreaterThan(0);
   const { changes } = await client.changes(name, 0);

@@ -137,6 +137,7 @@ it('asks before it discards a draft, but not for a new search', async () => {
   const page = await openKey('draft');
   await editor(page).fill('"typed"');
   await page.getByLabel('Prefix', { exact: true }).fill('dra');
+  await page.waitForURL(/=dra(&|$)/);
   const url = page.url();
   for (const leave of [
     () => link(page, 'drawn').click(),

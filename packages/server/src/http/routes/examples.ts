@@ -175,7 +175,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
     prerequisite: SECURE_DEMO,
   },
 
-  reportDeletion: { body: { prefix: 'example:', deleted: 0 } },
+  reportDeletion: { parameters: { ns: 'default' }, body: { prefix: 'example:', deleted: 0 } },
   startBackup: {
     body: { target: 'file:///tmp/example-meridian-backup' },
     prerequisite: 'Choose another directory if an earlier demo has used this one.',

@@ -56,6 +56,7 @@ const CONTRACT = {
   '/namespaces/{ns}/ledger': ['get'],
   '/namespaces/{ns}/ledger/restore': ['post'],
   '/namespaces/{ns}/partitions': ['get'],
+  '/namespaces/{ns}/deletions': ['post'],
   '/namespaces/{ns}/restore': ['post'],
   '/replicate/': ['post'],
   '/replicate/sync': ['post'],
