@@ -121,7 +121,7 @@ const KINDS = {
   repeated: optional(BOOLEAN),
   publicKey: TEXT,
   takeOver: optional(BOOLEAN),
-  region: optional(TEXT),
+  region: TEXT,
 } satisfies Record<string, Validator<unknown>>;
 
 export type OptionName = keyof typeof KINDS;

@@ -28,6 +28,7 @@ const CALLS_LEFT_OUT: Readonly<Record<string, string>> = {
   watches:
     'It changes no key. The watchers of `../watch` follow the keys of this run, and its own seeds have reads that wait.',
   channels: 'Messages are not stored. `../../channels.test.ts` sends them under splits and crashes.',
+  'listing.reportDeletion': 'It only writes to the audit log.',
   'backupRestore.prepare': 'It only creates an empty namespace.',
 };
 

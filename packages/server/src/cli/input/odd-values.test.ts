@@ -46,7 +46,7 @@ const STDIN: Readonly<Record<string, string>> = {
 /** They read a backup or another server before they send anything. */
 const OTHER_SOURCES = /^(backup|redis-check)/;
 /** Names of files and columns stay on this machine. */
-const LOCAL = /FILE|COLUMN|--endpoint|--separator|--encoding/;
+const LOCAL = /FILE|COLUMN|--endpoint|--separator|--encoding|--ttl-attribute/;
 /** These have a syntax of their own, so their parts arrive in several places. They have their own cases below. */
 const STRUCTURED = /^(VALUE|BY|JSON|--local-reads|--grant)/;
 /** Most commands have these, so each gets only a few of the values. */
