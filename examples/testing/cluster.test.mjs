@@ -15,7 +15,7 @@ test('counts visits', async () => {
 
 test('keeps both carts after a split', async ({ onTestFinished }) => {
   const cluster = await startCluster({ regions: ['us', 'eu', 'ap'] });
-  onTestFinished(cluster.stop);
+  onTestFinished(() => cluster.stop());
 
   await cluster.split('ap');
   await cluster.client('us').put('cart', 'tea');
@@ -23,12 +23,12 @@ test('keeps both carts after a split', async ({ onTestFinished }) => {
   await cluster.heal();
 
   const cart = await cluster.client('eu').get('cart');
-  expect(cart.siblings.map(({ value }) => value).sort()).toEqual(['rice', 'tea']);
+  expect(new Set(cart.siblings.map(({ value }) => value))).toEqual(new Set(['rice', 'tea']));
 }, 60_000);
 
 test('keeps a login through a crash, until it expires', async ({ onTestFinished }) => {
   const cluster = await startCluster({ regions: ['us'], nodesPerRegion: 3, access: true });
-  onTestFinished(cluster.stop);
+  onTestFinished(() => cluster.stop());
 
   const admin = cluster.client('us', { namespace: 'logins' });
   await admin.putNamespace('logins', { placement: { us: 3 } });

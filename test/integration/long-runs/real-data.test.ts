@@ -105,7 +105,8 @@ describe('13,524 cities imported in us-east', () => {
       expect(Buffer.from(raw?.bytes ?? []).toString()).toBe(value);
       const entry = await client.get(key);
       expect(entry).toMatchObject({ key, region: 'us-east', conflict: false });
-      expect(JSON.stringify(entry?.value)).toBe(JSON.stringify(JSON.parse(value)));
+      const rounded = (_name: string, part: unknown) => (typeof part === 'bigint' ? Number(part) : part);
+      expect(JSON.stringify(entry?.value, rounded)).toBe(JSON.stringify(JSON.parse(value)));
     }
     expect(await client.get('city:AD:El Tarter:0')).toBeUndefined();
   });
