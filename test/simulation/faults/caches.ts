@@ -1,5 +1,6 @@
 import type { NodeName, RecordKey, StoreName } from '@meridian/core/base/ids';
 import { CachedStore, COMMIT_LAG_MS_MAX } from '@meridian/server/adapters/cache/cached-store';
+import { PING_MS } from '@meridian/server/node/runtime/limits';
 import type { Clock } from '@meridian/server/ports/clock';
 import type { Log } from '@meridian/server/ports/log';
 import type { RecentRecord, Store } from '@meridian/server/ports/store';
@@ -8,7 +9,7 @@ import type { Member } from '../cluster/member.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { SimulatedCache, SimulatedCacheServer } from '../ports/simulated-cache.ts';
 import type { SimulatedServer } from '../ports/simulated-database.ts';
-import type { VirtualTime } from '../ports/virtual-time.ts';
+import { ProcessClock, type VirtualTime } from '../ports/virtual-time.ts';
 
 const TTL_MS = 60_000;
 const LOOK_MS_MAX = 20;
@@ -19,7 +20,7 @@ const RENEWAL_MS = 2_000;
 const QUIET: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
 interface CachedNode {
-  readonly store: Store;
+  readonly store: Pick<Store, 'getRecent'>;
   readonly cache: SimulatedCache;
   readonly database: SimulatedServer;
 }
@@ -59,9 +60,11 @@ export class Caches {
         );
       return read;
     };
-    const seen = replaced(cached, { getRecent });
-    this.#nodes.set(name, { store: seen, cache, database });
-    return seen;
+    // The reads of `run` and `finish` bypass the node, which checks for a sleep before each request and at each tick.
+    const readDirectly: Store['getRecent'] = (key) =>
+      clock instanceof ProcessClock && clock.hasSleptWithin(PING_MS) ? cached.getRecent(key) : getRecent(key);
+    this.#nodes.set(name, { store: { getRecent: readDirectly }, cache, database });
+    return replaced(cached, { getRecent });
   }
 
   /** Whether the database has held another record since long before the read began. */

@@ -116,6 +116,7 @@ export class ProcessClock implements Clock {
   readonly timers = new Map<CancelTimer, () => void>();
   #sleptMs = 0;
   #asleepFromMs: number | undefined;
+  #wokeAtMs = Number.NEGATIVE_INFINITY;
   /** The packets that have not come since the machine fell asleep, in order. */
   #latePackets: (() => void)[] | undefined;
   #isDead = false;
@@ -186,10 +187,16 @@ export class ProcessClock implements Clock {
 
   resume(): void {
     this.#sleptMs += this.#time.nowMs - (this.#asleepFromMs ?? this.#time.nowMs);
+    if (this.#asleepFromMs !== undefined) this.#wokeAtMs = this.#time.nowMs;
     this.#asleepFromMs = undefined;
     const held = this.#held;
     this.#held = undefined;
     for (const fire of held ?? []) this.#time.at(0, () => this.whenAwake(fire));
+  }
+
+  /** Whether the machine is suspended, or was within this time. */
+  hasSleptWithin(ms: number): boolean {
+    return this.#asleepFromMs !== undefined || this.#time.nowMs - this.#wokeAtMs <= ms;
   }
 
   /** Suspends the machine: its monotonic clock and its timers stand still. Packets come again `lateMs` after it has woken. */

@@ -181,6 +181,8 @@ export class StrongClients {
   }
 
   async #create(member: Member, place: Place): Promise<void> {
+    // An eventual namespace rejects a create at level `strong`.
+    if (place.namespace.mode === 'eventual' && this.#requests.mustSucceed) return;
     const body = this.newBody();
     const isStrong = place.namespace.mode === 'strong' && this.#random.chance(0.5);
     await this.#change(member, place, { f: 'create', input: body, body, ...(isStrong ? { ifNoneMatch: '*' } : {}) });
