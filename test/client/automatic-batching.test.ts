@@ -289,6 +289,9 @@ describe('each call of a batch', () => {
   ])('is compressed only if it would be on its own: %i bytes', async (length, coding) => {
     const client = await batchingClient(node);
     for (const key of keys(20)) await node.put(key, `"${'x'.repeat(length)}"`);
+    // Reads that outlast a time slice are sent in parts, which are never compressed.
+    const nowMs = performance.now();
+    vi.spyOn(performance, 'now').mockReturnValue(nowMs);
     expect(await values(client, 20)).toEqual(Array(20).fill('x'.repeat(length)));
     expect(node.requests.map(({ answerHeaders: responseHeaders }) => responseHeaders?.['content-encoding'])).toEqual([
       coding,
