@@ -1,7 +1,7 @@
 // Sends one automatic batch, and gives each call its outcome as soon as that is known.
 //
 // A batch is only the first attempt of its calls. One that it leaves without a final result goes on alone, where the
-// retry policy treats it like any other call. docs/internals/client.md has the rules.
+// retry policy treats it like any other call. "Batches" in docs/internals/retries.md explains the ids of its writes.
 
 import { isErrorCode } from '../../../core/src/base/errors.ts';
 import { ACCEPT_REQUESTING_TICKET } from '../../../core/src/base/write-id.ts';

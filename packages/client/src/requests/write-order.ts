@@ -1,4 +1,9 @@
-// Makes one client's writes to one key take effect in the order of their calls. docs/internals/client.md has the rules.
+// Makes one client's writes to one key take effect in the order of their calls.
+//
+// A write takes a *place* in its key's queue when it is called, before any `await`, and keeps it until its outcome.
+// Reads take none. Nor do `update`, `transaction` and `lock`, because their callbacks may write the key.
+// Waiting writes share an automatic batch where they can, or 200 puts of a distant key would take 200 round trips. No
+// write is dropped in favor of a later one, because its caller would get the other write's ETag.
 
 import { MeridianUnreachableError } from '../api/errors.ts';
 import { QUEUE_TIME_FRACTION_MAX } from '../http/slots.ts';

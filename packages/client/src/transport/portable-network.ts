@@ -1,4 +1,5 @@
 // The default network outside Node.js.
+// In the export conditions, `bun` and `deno` must precede `node`, which both match too.
 
 import type { Certificates } from './certificates.ts';
 import { fetchOverTls } from './fetch-over-tls.ts';

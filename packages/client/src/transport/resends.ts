@@ -1,6 +1,7 @@
 // Keeps the `fetch` of Deno and Bun from silently resending a write, as they do when a reused connection closes without
 // a response. If the second connection is refused, their error looks as if nothing had been sent. The client would then
 // fail over to another node, and apply the write twice (docs/internals/retries.md).
+// This relies on observed behavior, which test/integration/long-runs/client-runtimes.test.ts checks in each runtime.
 
 import type { OutgoingRequest } from './transport.ts';
 

@@ -1,4 +1,4 @@
-// The interfaces for sending one request to one endpoint. docs/internals/client.md explains which transport is used when.
+// The interfaces for sending one request to one endpoint. `network.ts` chooses the transport.
 
 import type { HttpResponse } from '../http/messages.ts';
 import type { Target } from '../http/proxy-safe-form.ts';

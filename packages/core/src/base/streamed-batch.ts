@@ -1,5 +1,5 @@
 // The format of a *streamed batch*: separate calls that the TypeScript client sends in one request, and whose results
-// return as soon as each is ready. docs/internals/client.md has the rules.
+// return as soon as each is ready. Each call has its own session token and conditions, and needs its own permissions.
 
 /** Listed in the response header `Meridian-Batching` by a node that accepts streamed batches. */
 export const STREAMING = 'stream';

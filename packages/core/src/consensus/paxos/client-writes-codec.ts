@@ -1,6 +1,8 @@
 // A client that gets no response retries its write, so a register can receive the first attempt and the retry in either
 // order. To apply the write only once, the register stores the results of recent writes. This file encodes that list,
 // `RegisterValue.clientWrites`. `client-writes.ts` maintains it, by the rules in docs/internals/retries.md.
+// The list is separate from the idempotency keys, because a rejection has no version of its own, and so that acceptors
+// can skip it without decoding.
 //
 // A client sends its writes in *lanes*, one write per lane at a time, so the list needs only each lane's last write.
 // A write may have a *ticket*, which says when its first attempt was sent, by the cluster clock. A client learns that

@@ -4,6 +4,8 @@
 // - `increment` adds to this store's share of the key's counter.
 // - `merge` (a JSON merge patch) and `increment-fields` add changes to the fields of an object.
 //
+// Other replicas receive the record, never the edit, so none can apply it twice.
+//
 // An edit of fields also adds one *stamp*: a change of the key as a whole, which holds the edit's time and session
 // token. If the edit may create the key, its stamp is of the kind `creation`, and makes the object exist even though no
 // put has stored a value.

@@ -23,7 +23,10 @@ declare module 'fastify' {
  */
 const HEADERS = ['meridian-context', 'meridian-overlap', 'if-match', 'if-none-match', 'idempotency-key'] as const;
 
-/** Sets `request.bodyFingerprint`. Large JSON is hashed in time slices, interleaved with other requests. */
+/**
+ * Sets `request.bodyFingerprint`. The node keeps no bodies, so this cannot wait until a duplicate arrives. JSON is
+ * hashed without regard to its formatting, which a gateway may change, and in time slices if it is large.
+ */
 export function fingerprintBody(request: FastifyRequest, bytes: Buffer): void | Promise<void> {
   const type = bareMediaType(request.headers['content-type'] ?? '');
   const setFingerprint = (hash: number): void => {
