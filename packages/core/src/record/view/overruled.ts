@@ -2,7 +2,7 @@
 // won. They have no value that could be listed as a sibling, so reads report them separately.
 //
 // A key is written by puts, which store a whole value, and by *edits* (partial updates), which add CRDT entries called
-// *changes*. See "Overruled deletes and removals" in docs/internals/changes.md.
+// *changes*. See law 9 in docs/internals/changes.md.
 
 import { sameDot } from '../causality/dot.ts';
 import type { CrdtEntry } from '../entries/crdt-entry.ts';

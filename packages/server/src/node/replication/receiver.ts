@@ -64,7 +64,10 @@ interface Origin {
    * has the writes that these claims cover, and may *inherit* the claims (`inheritedClaims`).
    */
   readonly claims: VersionVector;
-  /** The number of the last request for a stream. Batches of earlier requests are dropped. */
+  /**
+   * The number of the last request for a stream. Batches of earlier requests are dropped, because the late last batch
+   * of an earlier stream could raise the claim over rows that have moved since.
+   */
   stream: number;
   /**
    * The sequence up to which this node has merged the current stream. The cursor on disk may be further ahead, moved by

@@ -150,7 +150,8 @@ export class Watcher {
 
   /**
    * Sends the events of a page, and then a cursor for `end`, the checkpoint after the page. If `checkpointBefore` is
-   * given, every event is followed by a cursor, so that the client can resume in the middle of the page.
+   * given, every event is followed by a cursor, so that the client can resume in the middle of the page. Otherwise a
+   * client that takes few events per connection would never catch up.
    * Stops if the client cannot receive more events, and then returns the first unsent entry.
    */
   deliver(
