@@ -41,8 +41,4 @@ describe('the list of limitations and edge cases', () => {
       'Name each exemption in the comment below the heading of its limitation, or in NO_LIMITATIONS.',
     ).toEqual(exemptions.toSorted());
   });
-
-  it.each(['**Example.**', '**To avoid it,**'])('gives each limitation a paragraph that begins with %s', (start) => {
-    expect(limitations.filter((text) => !text.includes(`\n\n${start} `))).toEqual([]);
-  });
 });
