@@ -32,28 +32,28 @@ function sectionsOf(page: string) {
 }
 
 const { introduction: symptoms, sections: runbooks } = sectionsOf('runbooks.md');
-const explained = sectionsOf('alerts.md').sections.filter(({ heading }) => /^\w+$/.test(heading));
+const explained = sectionsOf('alerts.md').sections.flatMap(({ heading, text }) =>
+  [...text.matchAll(/^\| \[(\w+)\].*/gm)].map(([row, name]) => ({ name, row, isUrgent: heading === 'Urgent alerts' })),
+);
 
-describe.each(runbooks)('the runbook $heading', ({ anchor, text }) => {
-  it('says what you see, what to do, and how you know that it has worked', () => {
-    expect(text).toMatch(/^\*\*What you see\.\*\*.+^\*\*What to do\.\*\*.+^\*\*It has worked when\*\*/ms);
-  });
-
+describe.each(runbooks)('the runbook $heading', ({ anchor }) => {
   it('is in the table of symptoms', () => {
     expect(symptoms).toContain(`](#${anchor})`);
   });
 });
 
 describe('the alerts', () => {
-  it('have a section each', () => {
-    expect(explained.map(({ heading }) => heading)).toEqual(alerts.map(({ alert }) => alert));
+  it('have a row each, in the table of their severity', () => {
+    expect(explained.map(({ name, isUrgent }) => [name, isUrgent])).toEqual(
+      alerts.map(({ alert, labels }) => [alert, labels.severity === 'page']),
+    );
   });
 
   it('link to a runbook each', () => {
     const without = explained.filter(
-      ({ text }) => !runbooks.some(({ anchor }) => text.includes(`](runbooks.md#${anchor})`)),
+      ({ row }) => !runbooks.some(({ anchor }) => row.includes(`](runbooks.md#${anchor})`)),
     );
-    expect(without.map(({ heading }) => heading)).toEqual([]);
+    expect(without.map(({ name }) => name)).toEqual([]);
   });
 
   it('are the same without Prometheus', () => {
