@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { filledOnce } from './cache-directory.ts';
 
-/** The oldest version that Meridian accepts. docs/internals/runtime.md says why. */
+/** The oldest version that Meridian accepts. docs/internals/decisions.md says why. */
 export const OLDEST_NODE = '26.10.0';
 
 /** Returns a directory that has only the program `node` of this version. The first call downloads it with npm. */

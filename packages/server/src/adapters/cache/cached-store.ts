@@ -72,7 +72,7 @@ interface StoreRead {
 /**
  * A store with a cache in front of `getRecent`. All other calls go to the store. `update` resolves once the
  * cache has this process's changes, or after a timeout. The cache may miss changes, so each entry is also
- * validated against the commits known to this node (docs/decisions/redis-cache.md).
+ * validated against the commits known to this node (docs/internals/decisions.md).
  */
 export class CachedStore implements Store {
   /** Set if several nodes share the store's database. */

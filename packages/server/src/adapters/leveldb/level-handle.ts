@@ -32,7 +32,7 @@ const BYTES_READ = 128 * 1024;
 
 /**
  * The only code that calls LevelDB. Version 1.20 returns old values and removed rows if a compaction has
- * kept two versions of a key for a snapshot (docs/decisions/leveldb.md). So this class enforces one
+ * kept two versions of a key for a snapshot (adapters/leveldb/README.md). So this class enforces one
  * rule: **no write reaches a table while an older snapshot is open.**
  * Only the next write or a manual compaction can move a write from LevelDB's memtable to a table. So writes and
  * compactions run one at a time, and each first waits until the open snapshots are closed. No snapshot is exposed to

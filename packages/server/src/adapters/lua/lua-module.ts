@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 
 /**
  * The low-level binding through which `interpreter.ts` runs the Lua scripts of Redis clients. It loads the WebAssembly
- * module of `lua-redis-wasm` ("the library") without its JavaScript wrapper. docs/decisions/lua.md says why, what this
+ * module of `lua-redis-wasm` ("the library") without its JavaScript wrapper. adapters/lua/README.md says why, what this
  * file relies on inside the module, and how to update the library.
  */
 

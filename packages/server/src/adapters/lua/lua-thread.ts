@@ -7,7 +7,7 @@ import { estimateTotalBytes, SHORT_BYTES_MAX, SHORT_COMMANDS_MAX, SHORT_INSTRUCT
 /**
  * The entry point of a worker thread that runs Lua scripts. Only the main thread can execute a script's Redis commands.
  * A *short run* never waits for them: it continues with predicted replies, and the main thread reruns the script if a
- * prediction was wrong. A *long run* has the thread to itself, and blocks for each reply. See docs/decisions/lua.md.
+ * prediction was wrong. A *long run* has the thread to itself, and blocks for each reply. See adapters/lua/README.md.
  * A run is *abandoned* if it stops without a result. After an abandoned short run, the main thread runs the script
  * again: with the real replies so far, or as a long run.
  */

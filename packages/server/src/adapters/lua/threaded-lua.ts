@@ -9,7 +9,7 @@ import { ShortRuns } from './short-runs.ts';
  * A script first runs speculatively in a shared thread: it continues with a predicted reply, or is abandoned if
  * there is no prediction. The node then executes the script's commands up to the first misprediction, and the script
  * is replayed from its start with the real replies. A script that turns out to be long moves to a dedicated thread,
- * which blocks for each reply. docs/decisions/lua.md has the reasons.
+ * which blocks for each reply. adapters/lua/README.md has the reasons.
  */
 export class ThreadedLua implements ScriptEngine {
   readonly #shortRuns = new ShortRuns();

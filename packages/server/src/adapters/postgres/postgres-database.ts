@@ -1,5 +1,5 @@
 // Opens a PostgreSQL database as a `SharedDatabase`: the database behind a store that several nodes share. This file
-// only assembles the parts, such as connections, transactions and reads. See docs/internals/shared-stores.md.
+// only assembles the parts, such as connections, transactions and reads. See docs/internals/storage.md.
 
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

@@ -1,4 +1,4 @@
-// Runs the write transactions of a PostgreSQL store, which several nodes may share (docs/internals/shared-stores.md).
+// Runs the write transactions of a PostgreSQL store, which several nodes may share (docs/internals/storage.md).
 // A transaction takes two round trips. The first locks the whole store, and reads its state and the rows. The caller's
 // function `decide` then computes the changes, and the second round trip writes and commits them.
 //

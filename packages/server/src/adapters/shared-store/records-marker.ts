@@ -2,7 +2,7 @@
 // writes that the records lack, so a merge would drop those writes as superseded, and delete them on all replicas.
 //
 // The database keeps a text, the *marker*, in two places: beside the state, and among the records. One transaction
-// writes both, so they are equal in every whole dump, snapshot and standby. See docs/internals/shared-stores.md.
+// writes both, so they are equal in every whole dump, snapshot and standby. See docs/internals/storage.md.
 
 import type { StoreId } from '@meridian/core/base/ids';
 import { MISMATCH_METADATA } from '../../ports/store.ts';

@@ -55,7 +55,7 @@ const NOTICE_ROWS_MAX = 512;
 const NOTICE_BYTES_MAX = 512 * 1024;
 
 /**
- * This node's view of a store that several nodes share in one database (docs/internals/shared-stores.md). It has two
+ * This node's view of a store that several nodes share in one database (docs/internals/storage.md). It has two
  * jobs. `SharedStoreAccess` documents most of the public members.
  *
  * It *delivers* the commits of all nodes to this node's listeners, ordered by *sequence*, the store's write number.

@@ -1,4 +1,4 @@
-// Copies this node's store to a backup *target* (a directory or bucket). See docs/internals/backups.md.
+// Copies this node's store to a backup *target* (a directory or bucket). See docs/internals/storage.md.
 //
 // The rows are uploaded in *segments* (files), which form a *chain*: one full backup, followed by incremental ones. The
 // full backup normally scans the store in key order, which is fastest. The chain then follows the store's changes in

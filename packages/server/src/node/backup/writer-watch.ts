@@ -22,7 +22,7 @@ import {
 // disk is a *rival*. The process then adds a *report*: an entry that names the rival's entry.
 //
 // Neither machine can know which of them is production, so both continue, in separate copies. Restores are rejected
-// until an operator *excludes* one of the two. See docs/internals/backups.md.
+// until an operator *excludes* one of the two. See docs/internals/storage.md.
 
 type Dependencies = Clocks & Pick<NodeContext, 'log' | 'self' | 'store'>;
 

@@ -9,7 +9,7 @@ import type { Peer } from './peer.ts';
 //
 // Twice per second (a *tick*), the node grades its disk, its CPU and its links as `WELL`, `SLOW` or `VERY_SLOW`. A link
 // is *bad* if it is not `WELL`. Either end may be the cause. A node assumes that it is the cause, and *blames itself*,
-// if most of its links are bad or its CPU is slow. See docs/internals/slow-parts.md.
+// if most of its links are bad or its CPU is slow. See docs/internals/links.md.
 
 /** A commit is late if it takes this much longer than `MEDIAN_FACTOR` times the other stores' median commit time. */
 const LATE_COMMIT_MS = 40;

@@ -5,7 +5,7 @@ import { hasStalledDatabase, type Peer } from '../cluster/peer.ts';
 import { forwardingTargets } from '../routing/forward.ts';
 import type { NodeContext } from '../store/context.ts';
 
-/** Whether this node's database serves reads, but takes seconds per commit. See docs/internals/slow-parts.md. */
+/** Whether this node's database serves reads, but takes seconds per commit. See docs/internals/links.md. */
 export function isDatabaseStalled({ status, store }: Pick<NodeContext, 'status' | 'store'>): boolean {
   return status.isStoreStalled && store.shared !== undefined;
 }

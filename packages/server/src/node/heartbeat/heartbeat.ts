@@ -137,7 +137,7 @@ export class Heartbeat {
 
   onTick(): void {
     const { peers, calls, self } = this.#context;
-    // These two calls matter only if several nodes share this store's database (docs/internals/shared-stores.md).
+    // These two calls matter only if several nodes share this store's database (docs/internals/storage.md).
     reportOthersProgress(this.#context);
     abandonUnusedTimeline(this.#context);
     const { toAll, toRegion } = collectReports(this.#context, this.#collaborators.throttle);

@@ -1,4 +1,4 @@
-// The risks of a restore: the reasons why a restored namespace may be wrong. See docs/internals/backups.md.
+// The risks of a restore: the reasons why a restored namespace may be wrong. See docs/internals/storage.md.
 //
 // A restore merges *copies*, each the backup of one store. They are made at different times, so together they can hold
 // half of a transaction. A *cut* prevents that: it is a snapshot that is consistent across stores.

@@ -7,7 +7,7 @@ import { flagLostWrites, flagWritesSinceCut } from './mixed-histories.ts';
 
 /*
  * Chooses the state to restore for a strong namespace that has had transactions and a *loss*: a majority of some keys'
- * replicas lost their disks. See "Lost disks" in docs/internals/backups.md.
+ * replicas lost their disks. See "Lost disks" in docs/internals/storage.md.
  *
  * Say that a transaction writes keys A and B, and B's disks are lost. The cluster goes on with half of the transaction.
  * Each disk has its own backup, a *copy*, but the last copies of B's disks may predate the transaction. What is sure to

@@ -21,7 +21,7 @@ import { flagMixedHistories } from './mixed-histories.ts';
  * If a key's only replica loses its disk, or a majority does, the next backups lack writes that were never deleted.
  * This file recovers those writes from the last backups of the lost disks. But the cluster has continued without them,
  * so a lost write may contradict what clients have done since. Such a write is reported to the operator as a *risk*,
- * and is omitted where that is safe. See "Lost disks" in docs/internals/backups.md.
+ * and is omitted where that is safe. See "Lost disks" in docs/internals/storage.md.
  *
  * A *copy* is one store's full backup and its increments, in files called *segments*. A *point* is the copy's state at
  * one time. Each of these backups ends with a *summary* of the losses that the store knew of, and the tombstones that

@@ -1,5 +1,5 @@
 // The data that a restore has read from a backup. `read/` fills it and removes deleted keys, `plan/` counts its keys,
-// and `write/` sends them to the cluster. See "Reading" in docs/internals/backups.md.
+// and `write/` sends them to the cluster. See "Backups" in docs/internals/storage.md.
 //
 // Each store has its own backup, a *copy*, which consists of objects called *segments*. A *restore point* selects one
 // state of each copy. The rows of these states are merged as replicas would merge them, into one row per key.

@@ -24,7 +24,7 @@ import type { StoreCopy } from './store-copy.ts';
  * have a substitute that is derived from their rows (`inferredSummary`).
  * Case 3 looks like case 1. So a witness is not believed if the cluster has reported that its store lost rows
  * (`mayLackRows`), or if the backup proves that there was no delete.
- * See "Keys missing from a later copy" in docs/internals/backups.md.
+ * See "Keys missing from a later copy" in docs/internals/storage.md.
  */
 
 /** What the copies show about one key. */

@@ -1,6 +1,6 @@
 // Two machines (*writers*) can back up as the same store, for example after a disk was cloned. Their histories differ,
 // so a restore may read only one of them, and the operator must exclude the other. This file applies such exclusions.
-// See "Writers" in docs/internals/backups.md.
+// See "Writers" in docs/internals/storage.md.
 //
 // A store's backup consists of *copies*, each a full backup with its increments, stored as a series of *segments*.
 // Segments do not name their writer, but the *writer log* does. Before a writer appends to a copy, it logs an entry

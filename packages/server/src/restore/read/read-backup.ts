@@ -54,7 +54,7 @@ import { flagReplacedDisks } from './replaced-disks.ts';
  *    transaction, so a namespace with transactions is read from a *cut*, a snapshot that the stores took together.
  *
  * Where the backup leaves the result in doubt, these steps record a *risk*. The checks in `BackupContents` turn each
- * risk into a warning or a rejection. See "Reading" in docs/internals/backups.md.
+ * risk into a warning or a rejection. See "Backups" in docs/internals/storage.md.
  */
 
 /** A store whose copy is this much older than the newest gets a warning. Continuous backups are closer together. */

@@ -22,7 +22,7 @@ import {
 } from '../stored-form.ts';
 import { SequenceSet } from './sequence-set.ts';
 
-/** The faults that LevelDB's snapshot bug caused in a store under releases 0.3.0 to 0.5.0 (docs/decisions/leveldb.md). */
+/** The faults that LevelDB's snapshot bug caused in a store under releases 0.3.0 to 0.5.0 (adapters/leveldb/README.md). */
 export interface SnapshotBugFaults {
   /** Rows for which a lookup found an older version. */
   outdatedRows: number;

@@ -7,7 +7,7 @@ const IDLE_CHECK_INTERVAL_MS = 250;
 
 /**
  * Node's HTTP server with a fast path in front. `PlainConnection` handles plain (simple, strictly well-formed) requests in half
- * the CPU time (docs/decisions/own-http-reader.md), and Node's server gets only the connections with other requests.
+ * the CPU time (docs/internals/decisions.md), and Node's server gets only the connections with other requests.
  */
 export class PlainFirstServer extends Server {
   readonly #connections = new Map<Socket, PlainConnection>();

@@ -1,4 +1,4 @@
-// Finds out which parts of this node are slow, so that requests can avoid them (docs/internals/slow-parts.md). Each
+// Finds out which parts of this node are slow, so that requests can avoid them (docs/internals/links.md). Each
 // part has a *grade* for its recent performance. `WELL` is healthy, and any other grade is *bad*. A bad grade becomes a
 // *lasting problem*, which operators are told about, once it has persisted.
 //
