@@ -1,3 +1,6 @@
+// Starts real processes, injects a named set of faults (a mix), heals them, and checks the invariants that clients can see. No `500` may be
+// unexplained. The seed fixes the faults and requests, but not the timing, so a failure often recurs, but not always.
+
 import { resolve } from 'node:path';
 import { HELP, type Options, readOptions } from './options.ts';
 import { tableLines, violationsOf } from './report.ts';

@@ -1,5 +1,12 @@
 // @module-tag release/containers
 
+// Runs the unchanged `compose.yaml` with the commands of the README and the manual. It kills and disconnects containers during writes,
+// looks for every acknowledged key, and restores them all into new databases.
+//
+// The container tests use Debian's Docker and conda-forge's Compose. They need root, Debian 12, cgroups v1 and micromamba, and are listed
+// as not run elsewhere. The base images are stand-ins, so a change in an official image goes unnoticed. Making the stand-ins adds about
+// five minutes to the first run.
+
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../support/eventually.ts';
 import { Section } from '../support/manual.ts';

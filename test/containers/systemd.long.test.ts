@@ -1,5 +1,7 @@
 // @module-tag release/containers
 
+// Boots a machine with `systemd-nspawn`, and there runs `install.sh` and the unit that `meridian init` writes.
+
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../support/eventually.ts';

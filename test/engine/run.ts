@@ -1,3 +1,7 @@
+// The simulator replaces the storage engine, so this tests the real one, with tables of 1 MiB that fill three levels within seconds. Each
+// read must return what a plain map held at some moment during the call. After each start, all rows and both indexes must agree with the
+// map. After each stop, the files are searched for versions in the wrong order.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,3 +1,18 @@
+// Random seeds rarely find a race that needs ten events in one order. So these searches visit every state that one or two requests can
+// reach, and print a shortest history that is not linearizable. A search that does not finish fails. To run one: `npx vitest run
+// test/explorer -t two-offers`.
+//
+// The searches of one register run the core's proposer, acceptor, merging and rules of removal. They omit expiry, layouts, idempotency
+// keys, shared stores, duplicates, prepares and rows that arrive late, two removals at once, and a lost disk during a removal. Those named
+// `home-…` add read leases, with the production code that decides when a row may be read locally.
+//
+// The searches of transactions run the node's coordinator, decisions, snapshots, reads and resolver. They omit several replicas for a key,
+// offers, conditions, second attempts, and rules 9 to 11 of docs/internals/transactions.md. Of two transactions, at most one resolves its
+// markers.
+//
+// The explorer has its own code for sending, storing and retrying, and for the beginning and end of a lease. The simulator checks the
+// node's code for these, and whatever is omitted here.
+
 import { LeaseModel, type LeasePlan } from './lease-model.ts';
 import { RegisterModel } from './register-model.ts';
 import { type Result, search } from './search.ts';

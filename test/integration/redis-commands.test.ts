@@ -1,5 +1,8 @@
 // @module-tag ci
 
+// Sends the same seeded random pipelines, transactions and scripts to Meridian and to a real Redis, in eventual and strong namespaces.
+// Compares the replies and the keys that are left, except for the differences that docs/guide/redis.md lists.
+
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Cluster, newCluster } from '../support/cluster.ts';

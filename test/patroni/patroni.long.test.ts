@@ -1,5 +1,11 @@
 // @module-tag release/patroni
 
+// Starts etcd, Patroni, PostgreSQL and HAProxy on loopback, with the files of `deploy/patroni/configure`. After the conformance suite, two
+// nodes share a store under the clients and checks of test/chaos. There is only one region, because other replicas would hide a lost write.
+//
+// Each test injects one fault of `faults.ts`. Writes must resume while the member is still faulty, the member must then rejoin by itself,
+// and every acknowledged key must be readable. Debian's systemd units, the watchdog and partitions between members are not tested.
+
 import { execFile } from 'node:child_process';
 import { chmod, mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

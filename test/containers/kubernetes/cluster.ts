@@ -1,3 +1,7 @@
+// The tests of deploy/kubernetes run the manual's commands in the cluster of `machine.sh`. Probes, hooks, Services, DNS, evictions and Pod
+// Security are real. The base images are stand-ins, and a volume is a directory without a size limit. The tests need what the container
+// tests need, `openssl`, and the commit of the previous release, whose image they build too.
+
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';

@@ -1,5 +1,8 @@
 // @module-tag release/clients
 
+// Installs the package, and runs the programs of test/apps/frameworks with it. Their libraries have a lockfile of their own, and are not
+// part of the default install.
+
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,5 +1,7 @@
 // @module-tag release/clients
 
+// Runs each application of test/apps/redis-apps on an eventual namespace in one region, and on a strong one from two regions.
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';

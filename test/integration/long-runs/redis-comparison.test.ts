@@ -1,5 +1,7 @@
 // @module-tag release/clients
 
+// Like ../redis-commands.test.ts, but with more commands, against Valkey, and comparing the error messages too.
+
 import { afterAll, beforeAll, describe } from 'vitest';
 import { type Cluster, newCluster } from '../../support/cluster.ts';
 import { RedisServerProcess } from '../../support/redis/redis.ts';

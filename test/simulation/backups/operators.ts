@@ -1,3 +1,7 @@
+// The kind `operators`. The real `backup restore` code plans each restore. It may reject one only if several stores have missed a backup
+// since the last change of a disk or the layout, and must then suggest a command if the time of a recent backup would work. These runs have
+// no wrong clocks, shared stores or concurrent writes of a key: the kinds `backups` and `backup-months` cover those.
+
 import { decodeSegmentRows, SegmentWriter } from '@meridian/server/node/backup/segment';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Outcome } from '../kinds.ts';

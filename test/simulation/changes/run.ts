@@ -1,3 +1,6 @@
+// The kind `cluster-changes`. Back-to-back changes would find little, because they keep tombstones from being removed. Some runs end by
+// rolling back most stores together, which must be reported as a loss. Only scenarios have shared stores.
+
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import type { Regions } from '@meridian/server/node/cluster.testing';
 import { endRun } from '../ending/end-run.ts';

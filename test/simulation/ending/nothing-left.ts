@@ -1,3 +1,7 @@
+// The leak check walks all fields that can be reached from each node, including private ones, so it covers new components automatically.
+// Every entry of a collection must leave, and every counter that its class decrements must reach zero. A timer may remain only in a field
+// whose name contains `cancel`. `kept-state.ts` declares the exceptions.
+
 import { hasIntentInRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
 import type { Member } from '../cluster/member.ts';

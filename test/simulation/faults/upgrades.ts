@@ -1,3 +1,6 @@
+// A simulated node of the previous release runs today's code with that release's protocol version. Unlike the real release, it understands
+// newer messages and fields.
+
 import { MeridianError } from '@meridian/core/base/errors';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Member } from '../cluster/member.ts';

@@ -1,3 +1,7 @@
+// The kind `laws`. An oracle that reimplements the merge rules cannot tell whether a rule itself is harmful. So this plays short random
+// histories of one key on three replicas of the core, and checks them against the laws alone. After fixing a failure, add the history that
+// it prints to `rare-histories.ts`.
+
 import { countUses, type Exemptions } from '../exemptions.ts';
 import type { Outcome } from '../kinds.ts';
 import { EXEMPTIONS, type Exemption } from './exemptions.ts';

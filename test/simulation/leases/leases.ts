@@ -1,3 +1,7 @@
+// A complete link failure ends most leases before they can cause a stale read, so it tests little. These runs therefore drop and delay
+// single types of messages, while all regions read one key and clocks run at different rates. `lease-scenarios.ts` scripts the rare
+// interleavings.
+
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';

@@ -1,3 +1,9 @@
+// Each seed selects up to three workloads, and any number of faults and settings. Each workload has its own namespaces, so several can
+// share a run. A few parts exclude each other, mostly because an oracle could not model the combination.
+//
+// With `large-cluster`, all nodes ping each other, so a seed takes half a minute or more. It is therefore never drawn at random. Layout
+// changes and lost disks wait until all nodes run, so combine them with `large-cluster` but not with `outages`.
+
 import { FAULTS, USUAL_FAULTS } from '../faults/table.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import { WORKLOADS } from '../workloads/table.ts';

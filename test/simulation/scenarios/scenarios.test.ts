@@ -1,3 +1,7 @@
+// Scenarios script the interleavings that random runs seldom reach. `make test` runs those in test/tiers/quick-scenarios.json, and CI runs
+// all others. Add a scenario to that list if it finds a planted bug and takes at most about a quarter of a second of CPU time. A few slower
+// ones are listed because they find several bugs, or cover sessions and listings.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 

@@ -1,3 +1,10 @@
+// The kind `client`. Strong keys must be linearizable, and a lock must have one holder at a time, with increasing fencing tokens. An
+// acknowledged eventual write counts once, and one with an unknown outcome at most once. One client's writes to a key keep their order.
+//
+// The injected duplicates avoid the known limitation about resent writes: a request is duplicated late only if it succeeded, and reaches
+// another process only if it carries a retry ticket. If disks are lost or stores retired, eventual writes use the level `quorum`. Only
+// locks expire. Not simulated: the HTTP server's handling of pauses and overload, access control, streams, and the runtimes' `fetch`.
+
 import type { MeridianClient } from '@meridian/client';
 import type { Interference } from '../../http/client-network.ts';
 import type { SeededRandom } from '../../ports/seeded-random.ts';

@@ -1,3 +1,13 @@
+// Two features that are each correct can lose data when they are combined. So this workload mixes all calls of the service and all Redis
+// commands on the same few keys, in all kinds of namespaces. It has no large values, no records of earlier releases, and no HTTP.
+//
+// The oracle reimplements merging. From the product it copies only which incarnation of the key a put belongs to, whether the put could
+// tell which conflicts it had won, and which fields it flags as disputed. Each response is checked against the writes that its version
+// vector covers, and a strong namespace against a sequential model. Every `CONDITION_FAILED` must be justified.
+//
+// To shorten the history of a failure, run only some operations: `OPERATIONS=merge,touch,get make sim KIND=mixed SEEDS=50`. A new call goes
+// into `service-operations.ts`, or into `redis-operations.ts` and `redis-model.ts`, and into a theme of `themes.ts`.
+
 import type { Member } from '../../cluster/member.ts';
 import { until } from '../../cluster/waits.ts';
 import { countUses } from '../../exemptions.ts';
