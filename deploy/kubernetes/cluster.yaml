@@ -1,4 +1,4 @@
-# Three regions in one Kubernetes cluster. The hosts are the DNS names of the pods.
+# Three regions in one Kubernetes cluster. The hosts are the DNS names of the pods, in the domain cluster.local.
 cluster: kubernetes
 secretFile: /run/secrets/cluster/secret
 regions:

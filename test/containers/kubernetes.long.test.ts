@@ -1,6 +1,8 @@
 // @module-tag release/kubernetes
 
-// The tests of a group follow each other on one deployment, while an application writes.
+// The tests of a group follow each other on one deployment, while an application writes. They run on one machine, with a DNS
+// cache of 30 seconds, and cover evictions, the restart loop, a pod on an empty volume, adding a node, and an upgrade from the
+// previous release. No strong write may fail for lack of a majority, and no acknowledged write may be lost.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';

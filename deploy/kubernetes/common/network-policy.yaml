@@ -1,4 +1,4 @@
-# Who can reach a node at all. Its access control decides what they may do.
+# Who can reach a node at all, if the network plugin enforces it. Its access control decides what they may do.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -76,6 +76,7 @@ spec:
       containers:
         - name: node
           image: meridian
+          # Set `args`, not `command`, which replaces the image's init process. A starting node could then miss a stop signal.
           args: [serve, --cluster, /etc/meridian/cluster.yaml]
           env:
             - name: MERIDIAN_NODE
@@ -89,6 +90,7 @@ spec:
             - { name: http, containerPort: 8001 }
             - { name: peer, containerPort: 9001 }
             - { name: redis, containerPort: 11001 }
+          # With TLS, each probe needs `scheme: HTTPS`. A node that cannot reach its database at startup exits after ten seconds.
           startupProbe:
             httpGet: { path: /health/live, port: http }
             periodSeconds: 2
@@ -109,7 +111,9 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 2
           # Proxies and load balancers notice a deleted pod some seconds after the Services.
+          # Before Kubernetes 1.30, use `exec: { command: [sleep, "5"] }` instead of `sleep`.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
+          # Set no CPU limit: a throttled node slows its peers.
           resources:
             requests: { cpu: 500m, memory: 512Mi }
             limits: { memory: 2Gi }
@@ -140,7 +144,7 @@ spec:
     - metadata:
         name: data
       spec:
-        # Use a disk, not a network file system: the store relies on fsync.
+        # Use a disk, not a network file system: the store relies on fsync. Prefer ReadWriteOncePod if the driver has it.
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 20Gi }

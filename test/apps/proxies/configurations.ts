@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import type { Certificate } from '../../support/certificates.ts';
 import { Section } from '../../support/manual.ts';
 
@@ -13,10 +14,9 @@ export interface Configuration {
   text(place: Place): string;
 }
 
-/** The block of the manual, with other addresses and no other change. */
-function fromManual(heading: string, language: string, { front, nodes }: Place): string {
-  const [block = ''] = new Section('operations/load-balancer.md', heading).blocks(language);
-  return block
+/** A configuration that the manual recommends, with other addresses and no other change. */
+function movedTo({ front, nodes }: Place, configuration = ''): string {
+  return configuration
     .replace(/(?<=listen |bind ):?8000/, front)
     .replaceAll(/^.*10\.0\.0\.(\d):8001.*\n/gm, (line, number: string) => (Number(number) > nodes.length ? '' : line))
     .replaceAll(/10\.0\.0\.(\d):8001/g, (_address, number: string) => nodes[Number(number) - 1] as string);
@@ -80,7 +80,7 @@ export const APACHE_DEFAULTS: Configuration = {
 export const NGINX_OF_MANUAL: Configuration = {
   name: 'nginx as in the manual',
   program: 'nginx',
-  text: (place) => fromManual('nginx', 'nginx', place),
+  text: (place) => movedTo(place, readFileSync(new URL('../../../deploy/nginx.conf', import.meta.url), 'utf8')),
 };
 
 /** Each drops one of the headers that retryable writes need. */
@@ -95,7 +95,7 @@ export const NGINX_WITHOUT_TICKETS = ['proxy_set_header Accept ""', 'proxy_hide_
 export const HAPROXY_OF_MANUAL: Configuration = {
   name: 'HAProxy as in the manual',
   program: 'haproxy',
-  text: (place) => fromManual('HAProxy', 'haproxy', place),
+  text: (place) => movedTo(place, new Section('operations/load-balancer.md', 'HAProxy').blocks('haproxy')[0]),
 };
 
 /** The manual's section for the Redis port, appended to that for HTTP. `redis` has the addresses for Redis clients. */

@@ -58,7 +58,11 @@ export function rejectUnsupported(
   return PROBES.has(metricLabel) ? new Rejection(metricLabel, `ERR ${detail}`) : unsupported(metricLabel, detail);
 }
 
-/** Clients try these subcommands of `CLIENT` on each connection, and work without them. So their rejections are not counted. */
+/**
+ * Clients try these subcommands of `CLIENT` on each connection, and work without them. So their rejections are not counted.
+ * `maint_notifications` asks for a `MOVING` notice before a restart. Nodes send none, because node-redis would continue on a
+ * new connection without its `WATCH` and `SELECT`.
+ */
 const OPTIONAL_SUBCOMMANDS: readonly string[] = ['capa', 'maint_notifications'];
 
 /** @throws RedisError unless `sentName` is one of the `subcommands` of the command `name` */
