@@ -126,8 +126,9 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   /**
    * What happens if the key was written since the read that returned `context`.
    * - `keep` (default): an eventual namespace keeps both values.
-   * - `refuse`: the write fails with CONDITION_FAILED if the key was put or deleted in the region of this write.
-   * - `refuse-region`: it also fails if fields of the value were changed in that region, with the client's `merge`.
+   * - `refuse`: the write fails with CONDITION_FAILED if the region of this write has put or deleted the key or merged
+   *   fields into it, or if the key has expired and been recreated. A put also fails if that region has shortened the TTL.
+   * - `refuse-region`: the same, for a put or a delete.
    * - `refuse-all`: it fails after any write, from any region, that has reached the node.
    */
   readonly overlap?: 'keep' | 'refuse' | 'refuse-region' | 'refuse-all' | undefined;
