@@ -149,7 +149,8 @@ describe('an embedded store in LMDB', () => {
     const expected = await contentsOf(store);
     await store.requireVersion(12);
     await store.close();
-    expect((await readdir(path)).sort()).toEqual(['data.mdb', 'leveldb', 'owner.lock']);
+    // The killed release has left the journal, because it took its lock through SQLite.
+    expect((await readdir(path)).sort()).toEqual(['data.mdb', 'leveldb', 'owner.lock', 'owner.lock-journal']);
     const again = await open();
     expect(await contentsOf(again)).toEqual(expected);
     await again.close();
