@@ -31,7 +31,7 @@ export function createNeedsFields(key: string): MeridianRequestError {
   return invalidUse(
     key,
     'A write of the whole value would outlive a delete in another region, despite `create: false`.',
-    "Use `merge: 'fields'`, or a strong namespace.",
+    "Leave out `create: false`, or use a strong namespace. `merge: 'fields'` takes it too, but suits only fields that do not depend on each other.",
   );
 }
 

@@ -5,11 +5,13 @@ import type { Dispatcher } from 'undici';
 import { platformFetch } from '../runtime/platform.ts';
 import { isInNextJs } from '../runtime/runtimes.ts';
 import type { Connections } from './pool.ts';
+import { toCurrentHandler } from './undici.cjs';
 
 export function fetchOverPool(pool: Connections): typeof fetch {
   const dispatcher = {
     dispatch: (options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler) => {
-      pool.dispatch(options, handler);
+      // The global `fetch` may be that of an older undici.
+      pool.dispatch(options, toCurrentHandler(handler));
       return true;
     },
   };
