@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -82,7 +82,9 @@ async function commitAll(directory: string): Promise<void> {
  * Builds the packages as `make package` does, in a copy of the repository, because other tests run from this checkout.
  */
 export async function packagesOf(repository: string): Promise<{ readonly server: string; readonly client: string }> {
-  await symlink(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
+  // A workspace has its own folder for the packages whose version differs from the root's.
+  for (const folder of globSync(['node_modules', 'packages/*/node_modules'], { cwd: ROOT }))
+    await symlink(join(ROOT, folder), join(repository, folder));
   await runProgram(repository, 'node', ['bin/package.mjs']);
   const made = await readdir(join(repository, 'dist'));
   const client = made.find((file) => file.startsWith('meridian-client-'));
