@@ -44,7 +44,7 @@ export function commandSteps(name: string, backups: string): readonly Step[] {
     [`backup drill ${backups} --compare`, 0, /\b41 keys/],
     [`namespace drop ${name}`, 0, /dropped/i],
     [`namespace restore ${name}`, 0, /restored/i],
-    [`namespace drop ${name} --purge`, 0, /dropped|removed/i],
+    [`namespace drop ${name} --purge --id ${name}.2`, 0, /dropped|removed/i],
     [`role set ${name} --grant read:default`, 0, /read/],
     ['role list', 0, new RegExp(name)],
     [`role delete ${name}`, 0, new RegExp(name)],

@@ -132,7 +132,7 @@ describe('three regions', () => {
   });
   afterAll(() => running?.remove());
 
-  it('bootstrap a wiped store, which accepts writes at once but does not count for quorums before it is bootstrapped', async () => {
+  it('bootstrap a wiped store, which serves nothing while it is cut off from the stores with data', async () => {
     const keys = [
       ...(await putMany(urlOf('us-1'), 'us', 40)),
       ...(await putMany(urlOf('eu-1'), 'eu', 40)),
@@ -150,12 +150,14 @@ describe('three regions', () => {
     await rm(running.storeDirectory('eu-1'), { recursive: true });
     await running.start('eu-1', { args: ['--wan-lab'] });
     expect((await running.client('eu-1').health()).store).toMatchObject({ name: 'eu-1', isFilled: false });
-    const meanwhile = await putMany(urlOf('eu-1'), 'while-empty', 10);
     for (const response of [
+      await ask(`${urlOf('eu-1')}/kv/us-0`),
+      await put(urlOf('eu-1'), 'no-data'),
       await ask(`${urlOf('eu-1')}/kv/us-0?consistency=quorum`),
       await put(urlOf('eu-1'), 'no-quorum', '?consistency=quorum'),
     ])
-      expect([response.status, response.body?.code]).toEqual([503, 'QUORUM_UNAVAILABLE']);
+      expect(response.status).toBe(503);
+    const meanwhile = await putMany(urlOf('us-1'), 'while-empty', 10);
     const majority = await ask(`${urlOf('us-1')}/kv/eu-0?consistency=quorum`);
     expect([majority.status, majority.body?.value]).toEqual([200, 'eu-0']);
     await running.changeWan({ heal: true });
