@@ -22,3 +22,14 @@ it.each([
 ])('%s', (_title, ticks, grades) => {
   expect(gradesOf(ticks)).toBe(grades);
 });
+
+it.each([
+  ['a short problem is not reported', 'x..x', false],
+  ['one that lasts is', 'x..x..x..x..x..x', true],
+  ['so is one that returns at once, as when a flapping link fails to reconnect for a while', 'x..x...........x', true],
+  ['but not one that returns much later', `x..x${'.'.repeat(40)}x..x`, false],
+])('%s', (_title, ticks, isReported) => {
+  const grading = new GradeTracker(100);
+  for (const tick of ticks) grading.onTick(0, tick === 'x' ? 1 : 0);
+  expect(grading.hasLastingProblem).toBe(isReported);
+});

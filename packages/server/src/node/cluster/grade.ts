@@ -73,7 +73,7 @@ export class GradeTracker {
 class StrikeCounter {
   /** The component is downgraded until this tick. */
   untilTick = 0;
-  /** How long the component had been downgraded at its latest strike. */
+  /** How long the component's problem had lasted at its latest strike. */
   lastedTicks = 0;
   #sinceTick = 0;
   #strikes: readonly number[] = [];
@@ -84,7 +84,8 @@ class StrikeCounter {
     // Whether the component is already downgraded.
     const isRaised = tick <= this.untilTick;
     if (strikes.length < (isRaised ? STRIKES - 1 : STRIKES)) return;
-    if (!isRaised) this.#sinceTick = tick;
+    // A relapse continues the earlier problem. A flapping link has no strikes while it fails to reconnect.
+    if (this.untilTick === 0 || tick - this.untilTick >= WINDOW_TICKS) this.#sinceTick = tick;
     this.lastedTicks = tick - this.#sinceTick;
     // The downgrade lasts three times the gap between strikes: a flapping component with a strike every 4 ticks must
     // stay healthy for 12 ticks. The second longest gap is used, because one stray strike does not indicate flapping.
