@@ -25,7 +25,8 @@ const AT_MOST: Readonly<Record<keyof Counts | 'loadedPutMessages', readonly [at3
   idleMessages: [8.5, 110],
   idleBytes: [550, 7_000],
   leasedIdleRatio: [1.75, 1.8],
-  series: [430, 800],
+  // Each background job has six.
+  series: [440, 800],
 };
 
 describe('the costs of a simulated cluster', () => {
