@@ -146,14 +146,17 @@ export function onlyReplicaOfRegionRestarts(): Promise<void> {
 
 /** As in a hasty rolling restart. No stream carries the writes of a node that is down. */
 export function writerIsDownWhenNodeReturns(): Promise<void> {
-  return onThreeZones(async (cluster) => {
+  return onShop({ us: 3, eu: 1 }, { us: 3 }, async (cluster) => {
     cluster.crash('us-3');
     await logInWithout(cluster, 'us-3');
     cluster.crash('us-1');
+    cluster.split('eu-1', 'us-2');
     cluster.passes = () => true;
     await cluster.start('us-3');
     await cluster.time.sleep(2_000);
     deepStrictEqual(unready(cluster), []);
+    // A read at us-3 asks a majority anyway. One from a region without replicas asks only the store that it reaches.
+    for (const key of KEYS) deepStrictEqual(await cluster.get('eu-1', key, SHOP), ['in'], `eu-1 denies ${key}`);
     await useSessions(cluster, 'us-3');
   });
 }

@@ -4,7 +4,7 @@ import { deepStrictEqual, ok } from 'node:assert';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { LEASE_HOLDER_MS } from '@meridian/server/node/runtime/limits';
 import { SHARED_LEASES_ENTRY } from '@meridian/server/node/strong/registers/leases/lease-eligibility';
-import { createNamespace, until, withoutStream } from './staging.testing.ts';
+import { createNamespace, KEYS, until, withoutStream } from './staging.testing.ts';
 import { Watcher } from './watcher.testing.ts';
 
 const SLEEP_MS = 6_000;
@@ -62,15 +62,18 @@ async function shopWithoutStreams(cluster: TestCluster): Promise<void> {
   cluster.passes = (...sent) => streams.every((passes) => passes(...sent));
 }
 
+/** A read at us-1 asks a majority anyway. One from a region without replicas asks a single store, which may be us-1. */
 export function writeDuringSleepIsRead(): Promise<void> {
-  return onCluster({ us: 3 }, async (cluster) => {
+  return onCluster({ us: 3, eu: 1 }, async (cluster) => {
     await shopWithoutStreams(cluster);
     await missDuring(cluster, 'us-1', async () => {
       await cluster.time.sleep(2_500);
-      await cluster.put('us-2', 'key', 'written', { in: 'shop' });
+      for (const key of KEYS) await cluster.put('us-2', key, 'written', { in: 'shop' });
     });
     await cluster.time.sleep(600);
-    deepStrictEqual(await cluster.get('us-1', 'key', { in: 'shop' }), ['written'], 'us-1 lacks a write of its region');
+    for (const node of ['eu-1', 'us-1'])
+      for (const key of KEYS)
+        deepStrictEqual(await cluster.get(node, key, { in: 'shop' }), ['written'], `${node} denies ${key}`);
   });
 }
 
@@ -85,8 +88,7 @@ export function counterGoesOnAfterSleep(): Promise<void> {
       await cluster.time.sleep(1_200);
       await increment('us-2');
     });
-    await increment('us-1');
-    deepStrictEqual(await cluster.get('us-1', 'orders', { in: 'shop' }), ['2'], 'us-1 counts from an old value');
+    deepStrictEqual((await increment('us-1')).counter, '2', 'us-1 counts from an old value');
   });
 }
 
