@@ -93,7 +93,7 @@ export const LAYOUT_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: 'this.job.isStopped',
       },
     ],
-    foundBy: seeds('registers+layout-changes+plain'),
+    foundBy: seeds('registers+layout-changes+plain', 200),
   },
   'deleted-unconfirmed': {
     rule: 'a store deletes what it gives away only when the new replicas have it',
