@@ -13,9 +13,10 @@ interface ConsoleBrowser {
 
 /**
  * Runs Chromium for the tests of a file. A test fails if its page throws, breaks its security policy, asks another
- * server, or opens a dialog that `answerDialog` does not expect.
+ * server, or opens a dialog that `answerDialog` does not expect. During a network partition, and just after it, a page
+ * asks other nodes. Files that cut links give their URLs in `otherNodes`.
  */
-export function useChromium(): ConsoleBrowser {
+export function useChromium(otherNodes: () => readonly string[] = () => []): ConsoleBrowser {
   let browser: Browser;
   const faults: string[] = [];
   beforeAll(async () => {
@@ -43,7 +44,7 @@ export function useChromium(): ConsoleBrowser {
     });
     page.on('request', (request) => {
       const { origin, protocol } = new URL(request.url());
-      if (protocol.startsWith('http') && origin !== url && !allowedOrigins.get(page)?.includes(origin))
+      if (protocol.startsWith('http') && origin !== url && !otherNodes().includes(origin))
         faults.push(`foreign request: ${request.url()}`);
     });
     await page.goto(`${url}/console/`);
@@ -58,12 +59,6 @@ export function useChromium(): ConsoleBrowser {
 }
 
 const pagesExpectingDialog = new WeakSet<Page>();
-const allowedOrigins = new WeakMap<Page, readonly string[]>();
-
-/** Lets the page ask other nodes, as it does during a network partition. */
-export function allowOrigins(page: Page, origins: readonly string[]): void {
-  allowedOrigins.set(page, origins);
-}
 
 /** Runs an action that must open a dialog, and answers it. */
 export async function answerDialog(

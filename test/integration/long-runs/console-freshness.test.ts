@@ -1,12 +1,12 @@
 // @module-tag ci
 
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { allowOrigins, button, useChromium } from '../../support/console-browser.ts';
+import { button, useChromium } from '../../support/console-browser.ts';
 import { type Demo, startDemo } from '../../support/demo.ts';
 
 const OUT_OF_DATE = 'This may be out of date.';
 
-const { open, openKey } = useChromium();
+const { open, openKey } = useChromium(() => Object.values(demo.urls));
 let demo: Demo;
 beforeAll(async () => {
   demo = await startDemo({ wan: { rttMs: 10 } });
@@ -24,7 +24,6 @@ it('stops calling a strong key live in an isolated region', async () => {
   await far.put('price', 1);
   const page = await openKey(demo.urls['ap-northeast'], 'price', 'exact');
   await page.getByLabel('Value').waitFor();
-  allowOrigins(page, Object.values(demo.urls));
   await page.getByText('Live', { exact: true }).waitFor();
   await demo.isolate('ap-northeast');
   await far.put('price', 2);

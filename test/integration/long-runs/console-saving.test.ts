@@ -6,7 +6,7 @@ import { answerDialog, button, link, useChromium } from '../../support/console-b
 import { type Demo, startDemo } from '../../support/demo.ts';
 import { eventually } from '../../support/eventually.ts';
 
-const chromium = useChromium();
+const chromium = useChromium(() => Object.values(demo.urls));
 let demo: Demo;
 beforeAll(async () => {
   demo = await startDemo({ wan: { rttMs: 10 } });

@@ -13,12 +13,14 @@ import { eventually } from '../../support/eventually.ts';
 const VALUE_BYTES = 8 * 1024 * 1024 - 1024;
 const PHONE = { width: 375, height: 740 };
 
-const { open, openKey } = useChromium();
+let demoUrls: readonly string[] = [];
+const { open, openKey } = useChromium(() => demoUrls);
 
 describe('the console of the demo', () => {
   let demo: Demo;
   beforeAll(async () => {
     demo = await startDemo({ wan: { rttMs: 10 } });
+    demoUrls = Object.values(demo.urls);
     await demo.waitUntilConnected();
   });
   afterAll(() => demo?.remove());
