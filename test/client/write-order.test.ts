@@ -110,6 +110,26 @@ describe.each(['default', 'exact'])('in the namespace %s', (namespace) => {
   });
 });
 
+it('a write whose batch is delayed is not sent again ahead of the write before it', async () => {
+  const client = await batchingClient(node, { namespace: 'exact', timeoutMs: 2_000 });
+  const first = holdNextRequest();
+  const earliest = client.put('k', { n: 1 }, { signal });
+  const writes = [client.increment('k', { sum: 4 }), client.put('k', { n: 5 }), client.merge('k', { m: 1 })];
+  const ends = Promise.allSettled(writes);
+  await first.arrived;
+  await sleep(300);
+  const batch = holdNextRequest();
+  first.release();
+  await Promise.all([earliest, batch.arrived]);
+  // The merge and the put stop waiting for the increment at the same time.
+  await expect(writes[2]).rejects.toMatchObject({ wasSent: false });
+  await sleep(100);
+  batch.release();
+  await ends;
+  await vi.waitFor(async () => expect((await client.get('k'))?.value).toEqual({ n: 5 }));
+  expect(node.requests.filter(({ method }) => method !== 'GET')).toHaveLength(2);
+});
+
 it('a transact follows a put', async () => {
   const client = await batchingClient(node, { namespace: 'exact' });
   await Promise.all([client.put('k', 5, { schema: SLOW_SCHEMA }), client.transact([{ op: 'increment', key: 'k' }])]);
