@@ -8,3 +8,7 @@ it.each([1, 2, 3, 4, 5])('deleted keys stay deleted while an operator changes th
   expect(failure).toBeUndefined();
   expect(counts?.reads).toBeGreaterThan(20);
 });
+
+it('an added store takes no deleted keys from a retired store that returns during its bootstrap', async () => {
+  expect((await runSeed(769_770)).failure).toBeUndefined();
+});

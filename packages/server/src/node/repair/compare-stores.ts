@@ -301,7 +301,7 @@ export class StoreComparison implements ComparisonService {
     localRows: readonly StoredRow[],
     peerFingerprints: Map<RecordKey, Uint8Array>,
   ): Promise<void> {
-    const { catalog, calls, localStore, hashes } = this.#context;
+    const { bootstrap, catalog, calls, localStore, hashes } = this.#context;
     const toSend: RecordKey[] = [];
     const toFetch: RecordKey[] = [];
     const missingAtPeer: RecordKey[] = [];
@@ -332,7 +332,15 @@ export class StoreComparison implements ComparisonService {
     let fetched = new Map<RecordKey, Uint8Array>();
     if (toFetch.length > 0) {
       const { requestId, timeoutMs } = options;
+      const mayHaveDeletedKeys = !peer.isBootstrapped;
       const rows = await calls.call(peer.node, requestId, { timeoutMs }, [FETCH, toFetch], fetchResult);
+      // This store may have made its last check for such keys, and does not know yet what its peers have removed.
+      if (mayHaveDeletedKeys && bootstrap.isEnding)
+        throw new MeridianError(
+          'REPLICA_UNAVAILABLE',
+          `This store and ${peer.storeName} are both still copying their data, and are compared afterwards.`,
+          { stores: [peer.storeName] },
+        );
       const { changed } = await localStore.merge(rows.map(([key, bytes]) => ({ key, bytes })));
       counts.received += changed.length;
       fetched = new Map(rows);
