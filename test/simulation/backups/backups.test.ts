@@ -26,6 +26,10 @@ describe('backups of a simulated cluster under faults', () => {
     expect((await runOperator(382_968)).failure).toBeUndefined();
   });
 
+  it('end with a restore point on a slow bucket, even if a store must begin a new chain for its cut', async () => {
+    expect((await runOperator(961_943)).failure).toBeUndefined();
+  });
+
   it.each([2, 4, 6])('repair a mistake, or name the key: seed %i', async (seed) => {
     const { failure, counts } = await runRepairs(seed);
     expect(failure).toBeUndefined();

@@ -129,3 +129,13 @@ export function toBackupResult(
   const startedAtMs = Math.min(copy.startedAtMs, copy.lastSegment?.atMs ?? copy.startedAtMs);
   return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT_PROBLEM : null];
 }
+
+/**
+ * Whether a copy had to begin a new chain instead of uploading its cut, as when tombstones were removed just before it.
+ * Without a schedule, no later cut would come, and the requested backup would fail.
+ */
+export function hasLostRequestedCut(copy: CopyRun, previousRun: CopyRun | undefined, nowMs: number): boolean {
+  const { schedule, lastSegment, requestedAtMs } = copy;
+  if (schedule || !lastSegment || lastSegment.cut || nowMs - requestedAtMs >= REPORT_DONE_FOR_MS) return false;
+  return lastSegment.copy !== previousRun?.lastSegment?.copy;
+}
