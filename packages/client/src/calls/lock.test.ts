@@ -291,6 +291,16 @@ describe('a lock', () => {
     expect([call.outcome, stored]).toEqual(['done', undefined]);
   });
 
+  it('with a short TTL is acquired although its first request has too little time', async () => {
+    links.PUT = (apply) =>
+      after(0)
+        .then(apply)
+        .then((response) => after(3_300).then(() => response));
+    const call = locking({ ttlSeconds: 6, waitMs: 20_000 });
+    await vi.advanceTimersByTimeAsync(30_000);
+    expect([call.outcome, stored]).toEqual(['done', undefined]);
+  });
+
   it('lets no work begin if its requests take longer than it lasts', async () => {
     links.PUT = links.PATCH = (apply) => after(700).then(apply);
     const call = locking({ ttlSeconds: 1 });

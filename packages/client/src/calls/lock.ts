@@ -170,6 +170,11 @@ class Lock {
     return this.#lossController.signal;
   }
 
+  /** A contended key can take longer than a short TTL allows per request, so an unknown outcome doubles the time. */
+  get #createTimeoutMs(): number {
+    return this.#requestTimeoutMs * (this.#msSinceUncertainCreate ? 2 : 1);
+  }
+
   /**
    * Acquires the lock, and returns the fencing token. Fails at once if no node is reachable at the start. Once a node
    * has responded, transient errors are retried until `waitMs` has passed.
@@ -222,6 +227,7 @@ class Lock {
         ifNoneMatch: '*',
         ttlSeconds: this.#ttlSeconds,
         ...this.#optionsOfRequest(undefined),
+        timeoutMs: this.#createTimeoutMs,
         ...this.#reservation,
         // The first attempt waits in the client's request queue like any call. Later attempts hold a place in the
         // lock's queue, so they skip the client's: a delay would hold up the waiters behind them too.
@@ -376,7 +382,7 @@ class Lock {
    */
   async #keepRemoving(first: Failure | undefined): Promise<void> {
     // `TRAVEL_MS` is the allowance for network time.
-    const [elapsedMs, requestLifetimeMs] = [stopwatch(), this.#requestTimeoutMs + TRAVEL_MS];
+    const [elapsedMs, requestLifetimeMs] = [stopwatch(), this.#createTimeoutMs + TRAVEL_MS];
     const mayStillBeCreated = (): boolean =>
       (this.#msSinceUncertainCreate?.() ?? requestLifetimeMs) < requestLifetimeMs;
     let failure = first;
