@@ -334,7 +334,8 @@ export class StoreComparison implements ComparisonService {
       const { requestId, timeoutMs } = options;
       const mayHaveDeletedKeys = !peer.isBootstrapped;
       const rows = await calls.call(peer.node, requestId, { timeoutMs }, [FETCH, toFetch], fetchResult);
-      // This store may have made its last check for such keys, and does not know yet what its peers have removed.
+      // A bootstrapping peer may still have values that were deleted. At the end of its own bootstrap, this store may
+      // have made its last check for them, and does not know yet which keys its peers have garbage-collected.
       if (mayHaveDeletedKeys && bootstrap.isEnding)
         throw new MeridianError(
           'REPLICA_UNAVAILABLE',
