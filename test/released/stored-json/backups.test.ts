@@ -38,18 +38,23 @@ it("a backup's marker keeps out other clusters and unencrypted copies", async ()
   await expect(open(directory, 'shop', DISK, undefined)).rejects.toMatchObject(invalid);
 });
 
-it('the settings of a copy are read and written', async () => {
-  const settings = complete<ChainSettings>({ publicKey: 'age1key', region: 'eu' });
+async function expectStoredAs(settings: ChainSettings, fixture: string): Promise<void> {
   const copy = { store: DISK, copy: 2, epoch: 4 };
   const name = `${chainDirectoryOf(copy)}settings.json`;
   const written = new Map<string, Uint8Array>();
   const target = stub<BackupTarget>({
-    read: () => Promise.resolve(Buffer.from(textOf('backup-settings'))),
+    read: () => Promise.resolve(Buffer.from(textOf(fixture))),
     write: (object: string, bytes: Uint8Array) => Promise.resolve(void written.set(object, bytes)),
   });
   expect(await readChainSettings(target, copy, stub({ sidecars: new Set([name]) }))).toEqual(settings);
   await writeChainSettings(target, copy, settings);
-  expectText(written.get(name), 'backup-settings');
+  expectText(written.get(name), fixture);
+}
+
+it('the settings of a copy are read and written', async () => {
+  await expectStoredAs({ publicKey: 'age1key', region: 'eu' }, 'backup-settings');
+  const all = complete<ChainSettings>({ publicKey: 'k', region: 'eu', exclusions: ['shop.1@9'] });
+  await expectStoredAs(all, 'excluding-backup-settings');
 });
 
 it('the summary of a store is read and written', () => {

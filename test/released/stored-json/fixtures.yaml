@@ -103,6 +103,8 @@ fixtures:
   backup-settings:
     parsedIn: [server/src/node/backup/copy-sidecars.ts]
     json: '{"publicKey":"age1key","region":"eu"}'
+  excluding-backup-settings:
+    json: '{"publicKey":"k","region":"eu","exclusions":["shop.1@9"]}'
   backup-summary:
     parsedIn: [server/src/node/backup/segment-summary.ts]
     json: >-

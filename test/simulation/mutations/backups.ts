@@ -465,7 +465,7 @@ export const BACKUP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/backup/find-copy.ts',
-        find: 'lastExclusionMs(last.region, context) >= last.copy',
+        find: '!new Set(exclusionsOf(last.region, context)).isSubsetOf(new Set(last.exclusions))',
         replacement: 'false',
       },
     ],

@@ -20,13 +20,15 @@ import type { BackupListing } from './listing.ts';
 type ChainId = Pick<SegmentName, 'store' | 'copy' | 'epoch'>;
 
 /**
- * The settings with which a chain was made. A chain with neither setting has no settings sidecar, nor
+ * The settings with which a chain was made. A chain without any has no settings sidecar, nor
  * does a chain that release 0.3.0 started.
  */
 export interface ChainSettings {
   readonly publicKey?: string | undefined;
   /** The target's region, which decides the namespaces that it receives (`isBackedUpIn`). */
   readonly region?: string | undefined;
+  /** The exclusions of the target that the store knew when the chain began (`exclusionsOf`). */
+  readonly exclusions?: readonly string[] | undefined;
 }
 
 const settingsSidecarName = (chain: ChainId): string => `${chainDirectoryOf(chain)}settings.json`;
@@ -91,10 +93,10 @@ function omissionSidecarsOf(chain: ChainId, sidecars: ReadonlySet<string>): read
 export async function writeChainSettings(
   target: BackupTarget,
   chain: ChainId,
-  { publicKey, region }: ChainSettings,
+  { publicKey, region, exclusions }: ChainSettings,
 ): Promise<void> {
-  if (publicKey === undefined && region === undefined) return;
-  await target.write(settingsSidecarName(chain), Buffer.from(`${JSON.stringify({ publicKey, region })}\n`));
+  const text = JSON.stringify({ publicKey, region, exclusions: exclusions?.length ? exclusions : undefined });
+  if (text !== '{}') await target.write(settingsSidecarName(chain), Buffer.from(`${text}\n`));
 }
 
 /**

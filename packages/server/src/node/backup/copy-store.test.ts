@@ -27,6 +27,7 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const removed = { upTo: 0 };
   const cluster = { madeBy: PROTOCOL_VERSION };
   const lostKeys = { hasAny: false };
+  const namespaces = new Map([...PLACEMENTS].map(([id, placement]) => [id, { id, name: id, placement }]));
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
     clock,
@@ -37,9 +38,9 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
     localStore: { removalSummaryOf: () => removed },
     catalog: {
       layout,
-      retainedNamespaces: () => [{ id: 'here.1' }],
-      byId: (id) => (PLACEMENTS.has(id) ? { placement: PLACEMENTS.get(id)! } : 'dropped'),
-      get: () => undefined,
+      retainedNamespaces: () => [...namespaces.values()],
+      byId: (id) => namespaces.get(id) ?? 'dropped',
+      get: (name) => [...namespaces.values()].findLast((namespace) => namespace.name === name),
     },
   });
   const copy = async (options: Partial<CopyOptions> = {}) => {
@@ -87,7 +88,21 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
       .flatMap(({ object }) =>
         [...decodeSegmentRows(target.objects.get(object.name)!)].map(({ key }) => plainKeyOf(key)),
       );
-  return { ...alone, target, layout, removed, cluster, lostKeys, copy, write, writeMany, interrupt, copies, keys };
+  return {
+    ...alone,
+    target,
+    layout,
+    removed,
+    cluster,
+    lostKeys,
+    namespaces,
+    copy,
+    write,
+    writeMany,
+    interrupt,
+    copies,
+    keys,
+  };
 }
 
 type Scene = ReturnType<typeof sceneOf>;
@@ -159,6 +174,30 @@ describe('the copy of a store', () => {
       const first = await copy({ region: 'us' });
       clock.offsetMs = -HOUR_MS;
       expect((await copy({ region: 'eu' })).copy).toBeGreaterThan(first.copy);
+    }));
+
+  it.each([
+    ['its residency was changed before the copy began', 'here.1', { residencyChangedAtMs: 1 }],
+    ['a resident namespace has taken its name', 'here.2', {}],
+  ])('begins again without a namespace, once, when it learns that %s', (_case, id, change) =>
+    onScene(async ({ namespaces, copy, write, copies, keys }) => {
+      await write(keyRow('here', 'personal'));
+      const lastSegment = await copy({ region: 'us' });
+      namespaces.set(id, { id, name: 'here.1', placement: { us: 0, eu: 1 }, residency: ['eu'], ...change });
+      await copy({ region: 'us', lastSegment: await copy({ region: 'us', lastSegment }) });
+      await copy({ region: 'us' });
+      expect(await copies()).toHaveLength(2);
+      expect(await keys()).toEqual([]);
+    }),
+  );
+
+  it('goes on when a namespace is created that excludes the target', () =>
+    onScene(async ({ namespaces, copy, write, copies }) => {
+      await write(keyRow('here', 'public'));
+      const lastSegment = await copy({ region: 'us' });
+      namespaces.set('new.1', { id: 'new.1', name: 'new', placement: { us: 0, eu: 1 }, residency: ['eu'] });
+      await copy({ region: 'us', lastSegment });
+      expect(await copies()).toHaveLength(1);
     }));
 
   it('shows once an hour that an idle store is still backed up', () =>

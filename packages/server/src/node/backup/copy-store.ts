@@ -22,10 +22,10 @@ import type { ChainReadPosition, CutBuffer } from './cut-buffer.ts';
 import {
   type ChainSearch,
   canBeContinued,
+  exclusionsOf,
   findChainToContinue,
   hasRemovedUncopiedTombstones,
   isUpToDate,
-  lastExclusionMs,
 } from './find-copy.ts';
 import { hasNoGaps, listBackup } from './listing.ts';
 import { isAheadOfDisk, mayHaveUnrecordedSegments, type OwnSegment, recordSegments } from './own-segments.ts';
@@ -65,7 +65,7 @@ export interface CopyOptions extends ChainSearch, ReadOptions, Pick<PaceOptions,
  * The chain to which segments are appended, and where to start reading the store. `copy` is the chain's number.
  * `epoch` and `beganAt` are the layout's version and the store's sequence when the chain began.
  */
-interface ChainStart extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt'> {
+interface ChainStart extends Pick<OwnSegment, 'store' | 'copy' | 'epoch' | 'beganAt' | 'exclusions'> {
   /** The segment after which the chain continues. `undefined` for a new chain. */
   readonly before: OwnSegment | undefined;
   readonly from: ReadStart;
@@ -175,17 +175,13 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
   if (resumeFrom) return { ...usable, before: usable, from: resumeFrom };
   // A new chain is numbered by its start time, but always above the previous chain, in case a clock was wrong. The
   // number must also be above the time of the last *untraced* removal, which dropped values without tombstones. No
-  // incremental backup can record such a removal, so chains with lower numbers are never continued. Nor are those
-  // from before a residency excluded the target.
-  const lastUnusable = Math.max(
-    latest?.copy ?? 0,
-    readUntracedRemovalAtMs(store),
-    lastExclusionMs(options.region, context),
-  );
+  // incremental backup can record such a removal, so chains with lower numbers are never continued.
+  const lastUnusable = Math.max(latest?.copy ?? 0, readUntracedRemovalAtMs(store));
   let copy = Math.max(clusterClock.wallMs(), 1 + lastUnusable);
   while (writerWatch?.wasUsedByRival({ store: store.id, copy })) copy += 1;
-  const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence };
-  await writeChainSettings(target, newCopy, options);
+  const exclusions = exclusionsOf(options.region, context);
+  const newCopy = { store: store.id, copy, epoch: catalog.layout.epoch, beganAt: store.sequence, exclusions };
+  await writeChainSettings(target, newCopy, { ...options, exclusions });
   // If this disk has no record of writing the target's latest segment, the store's history has *forked*, as after a
   // rollback to a snapshot. A file in the target tells restores so. An unknown segment proves no fork in two cases:
   // - The disk may have written it without recording it.
@@ -207,7 +203,7 @@ async function chooseStart(context: Dependencies, target: BackupTarget, options:
 async function addSegments(
   context: Dependencies,
   backup: Backup,
-  { store: id, copy, epoch, beganAt, before, from }: ChainStart,
+  { store: id, copy, epoch, beganAt, exclusions, before, from }: ChainStart,
   pace: CopyPace,
   options: CopyOptions,
 ): Promise<OwnSegment | undefined> {
@@ -237,7 +233,7 @@ async function addSegments(
     // it: a store at sequence 900 has at most 900 rows, and each numbered segment adds at least one.
     const range =
       upTo === undefined ? ({ upTo: (after + 1) as Sequence, isByKey: true, landmarks } as const) : { upTo };
-    const chain = { store: id, copy, epoch, beganAt, region, omitted: [...omitted] };
+    const chain = { store: id, copy, epoch, beganAt, region, exclusions, omitted: [...omitted] };
     const name: OwnSegment = { ...chain, after, ...range, atMs, isEnd, ...(cut && { cut }) };
     const { rows, bytes } = segment;
     // After a crash, the chain may end with the last uploaded segment, the one being uploaded, or this one. The store

@@ -31,7 +31,7 @@ const RENEWAL_LEAD_MS = 12 * 3_600_000;
 /** If the store has not changed for this long, an empty segment is written, to show that backups are still running. */
 const QUIET_MS_MAX = 3_600_000;
 
-export interface ChainSearch extends ChainSettings {
+export interface ChainSearch extends Omit<ChainSettings, 'exclusions'> {
   /** Set for a *renewal*, the weekly full backup that replaces this chain. Only a later chain is then continued. */
   readonly replacedChainNumber?: number;
   /** Knows which chains to avoid, because another machine, such as a clone, has written to them. */
@@ -118,7 +118,7 @@ async function findContinuableEnd(
   const hasSameSettings = settings.publicKey === publicKey && settings.region === region;
   // This includes the sidecars of a segment whose upload failed, because they would apply to the segment in its place.
   const omitted = findOmittedNamespaces({ ...last, upTo: Number.POSITIVE_INFINITY }, listing);
-  const end = { ...last, region, omitted };
+  const end = { ...last, region, omitted, exclusions: settings.exclusions };
   return hasSameSettings && canBeContinued(end, context) ? end : undefined;
 }
 
@@ -135,17 +135,24 @@ export function canBeContinued(last: OwnSegment, context: Dependencies): boolean
   if (clusterClock.wallMs() - last.copy > COPY_AGAIN_MS) return false;
   // No increment can add the rows that the chain has left out, or take out those that a residency now excludes.
   if (last.omitted?.some((id) => belongsInTarget(last.region, id, context))) return false;
-  if (lastExclusionMs(last.region, context) >= last.copy) return false;
+  if (!new Set(exclusionsOf(last.region, context)).isSubsetOf(new Set(last.exclusions))) return false;
   // `epoch` is the layout's version. A layout change moves keys between stores, so it requires a new chain. The old
   // chain continues until the change has ended.
   const { isChanging, epoch } = catalog.layout;
   return (epoch === last.epoch || isChanging) && !hasRemovedUncopiedTombstones(last, context);
 }
 
-/** The time of the latest change of a residency that excludes the targets in this region, or 0. */
-export function lastExclusionMs(region: string | undefined, { catalog }: Pick<Dependencies, 'catalog'>): number {
-  const excluded = catalog.retainedNamespaces().filter((namespace) => !isBackedUpIn(region, namespace));
-  return excluded.reduce((latestMs, { residencyChangedAtMs = 0 }) => Math.max(latestMs, residencyChangedAtMs), 0);
+/**
+ * Identifies each change that has excluded the targets in this region from a namespace that they may have received: its
+ * residency changed, or a resident namespace took its name. Times could not tell whether a chain obeys such a change,
+ * because a store learns of it some time after it is made.
+ */
+export function exclusionsOf(region: string | undefined, context: Dependencies): readonly string[] {
+  return context.catalog
+    .retainedNamespaces()
+    .filter((namespace) => namespace.residencyChangedAtMs !== undefined || isBackedUpIn(region, namespace))
+    .filter(({ id }) => !belongsInTarget(region, id, context))
+    .map(({ id, residencyChangedAtMs = 0 }) => `${id}@${residencyChangedAtMs}`);
 }
 
 /**

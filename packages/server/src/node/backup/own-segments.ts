@@ -40,6 +40,8 @@ export interface ChainScope {
   readonly region?: string | undefined;
   /** The namespaces of which the chain lacks rows. */
   readonly omitted?: readonly NamespaceId[] | undefined;
+  /** The exclusions that the chain has obeyed from its start (`exclusionsOf`). */
+  readonly exclusions?: readonly string[] | undefined;
 }
 
 export type OwnSegment = SegmentName & ChainResumeState & ChainScope;
