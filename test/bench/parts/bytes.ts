@@ -20,7 +20,8 @@ const noise = (length: number): string => randomBytes(length).toString('base64')
 
 /** Counts the bytes that one operation sends between three regions after compression, beyond those of an idle cluster. */
 export const bytesPart: Part = async ({ session, say }) => {
-  const demo = await startDemo(session, false);
+  // The delays matter: on a link without them, nodes spend bytes to save CPU time.
+  const demo = await startDemo(session, true);
   const http = new HttpClient(1);
   const redis = new RespClient(demo.redisPort);
   try {
