@@ -194,8 +194,15 @@ export async function lostRows(operator: Operator): Promise<void> {
   await operator.check(true, undetectedAtMs);
 }
 
-/** A store joins a region, and another one may leave it. */
-async function layoutChange(operator: Operator): Promise<void> {
+function layoutChange(operator: Operator): Promise<void> {
+  return withLayoutChange(operator, async () => {
+    await operator.backUp();
+    await operator.check();
+  });
+}
+
+/** A store joins a region, and another one may leave it. `meanwhile` starts within six seconds of that change's start. */
+export async function withLayoutChange(operator: Operator, meanwhile: () => Promise<void>): Promise<void> {
   const { cluster, random, requests } = operator;
   await operator.settle();
   const region = random.pick(cluster.layout.regions);
@@ -217,8 +224,7 @@ async function layoutChange(operator: Operator): Promise<void> {
   cluster.addMember(node, after);
   await operator.start();
   await operator.wait(random.between(0, 6_000));
-  await operator.backUp();
-  await operator.check();
+  await meanwhile();
   const hasEnded = ({ process, storeName }: Member): boolean => {
     const { phase, epoch = 0, unfinishedStores = [] } = process?.node.layoutProgress ?? {};
     return storeName === leaving || (phase === 'stable' && epoch > epochBefore + 1 && unfinishedStores.length === 0);

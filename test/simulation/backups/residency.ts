@@ -12,6 +12,7 @@ import { untilChanged } from '../cluster/waits.ts';
 import type { Outcome } from '../kinds.ts';
 import { SimulatedTarget } from '../ports/simulated-target.ts';
 import { Operator } from './operator.ts';
+import { withLayoutChange } from './operator-events.ts';
 import { callsOf, SILENT, sourceOf, timeOf } from './simulated-restore.ts';
 
 const LAW = 32;
@@ -25,8 +26,8 @@ const COPIED_MS = 12_000;
 const STEPS = 12;
 
 /**
- * An operator changes the residency of a namespace, moves it, and restores it, while nodes and links fail. Its clients
- * are at home. The law: no disk, backup, log or message in an excluded region has a key or value that was written while
+ * An operator changes the residency of a namespace, moves it, and restores it, while nodes and links fail and stores
+ * come and go. Its clients are at home. The law: no disk, backup, log or message in an excluded region has a key or value that was written while
  * it was excluded, and a restore from any target gives all keys or is rejected.
  */
 export async function runSeed(seed: number): Promise<Outcome> {
@@ -90,6 +91,7 @@ class ResidencyRun {
         () => this.#race(),
         () => this.#outage(),
         () => this.#restoreLive(),
+        () => this.#replaceStore(),
       ])();
       await this.#write();
       await operator.wait(random.pick([0, 700, EVERY_MS]));
@@ -207,6 +209,13 @@ class ResidencyRun {
     await operator.wait(random.pick([500, 6_000]));
     if (random.chance(0.5)) operator.stop([home]);
     await operator.settle();
+  }
+
+  async #replaceStore(): Promise<void> {
+    await withLayoutChange(this.operator, async () => {
+      await this.#write();
+      this.#searchAll();
+    });
   }
 
   /** Replaces the namespace by its backup, through any node. */
