@@ -28,8 +28,8 @@ it("a cluster's only store goes back to its original database after its loss was
   await cluster.startAll();
   // Only ids under which the copy has writes are fenced.
   await client.createNamespace('earlier', {});
-  // This waits until `default` is defined. A node would not use a copy that lacks it.
-  await client.put('any', 1);
+  // `default` is defined in the background, and a node would not use a copy that lacks it.
+  await expect.poll(async () => (await client.namespace('default')).partitionBy).toBe('tag');
   await whileClosed('CREATE DATABASE outdated TEMPLATE live');
   await client.createNamespace('locks', { mode: 'strong' });
   expect((await put('order')).status).toBe(201);
