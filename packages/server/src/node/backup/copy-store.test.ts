@@ -27,7 +27,9 @@ function sceneOf(alone: StoreAlone, target = new SimulatedTarget()) {
   const removed = { upTo: 0 };
   const cluster = { madeBy: PROTOCOL_VERSION };
   const lostKeys = { hasAny: false };
-  const namespaces = new Map([...PLACEMENTS].map(([id, placement]) => [id, { id, name: id, placement }]));
+  const namespaces = new Map<string, Record<string, unknown>>(
+    [...PLACEMENTS].map(([id, placement]) => [id, { id, name: id, placement }]),
+  );
   const context = stub<Parameters<typeof copyStore>[0]>({
     store,
     clock,
