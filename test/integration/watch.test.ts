@@ -141,15 +141,22 @@ it('gives a lock to one at a time, with rising fences', async () => {
   await expect(client.lock('turn', {}, () => 1)).rejects.toThrow('A lock needs a namespace of mode strong');
 });
 
-it('renews a lock beyond its TTL, and aborts the work once somebody has taken its key', async () => {
-  const working = client.lock('job', { namespace: 'exact', ttlSeconds: 3 }, async ({ signal }) => {
-    await sleep(3_500);
+// The TTL is long because a holder rightly gives up its lock if the machine stalls for more than half of it.
+it('renews a lock, and aborts the work once somebody has taken its key', async () => {
+  const exact = { namespace: 'exact' };
+  const expiryMs = async () => Date.parse((await client.get('job', exact))?.expiresAt ?? '');
+  const working = client.lock('job', { ...exact, ttlSeconds: 30 }, async ({ signal }) => {
+    const firstMs = await expiryMs();
+    await eventually(async () => (await expiryMs()) > firstMs, { what: 'a later expiry' });
     expect(signal.aborted).toBe(false);
-    await client.put('job', 'taken', { namespace: 'exact' });
+    await client.put('job', 'taken', exact);
     await once(signal, 'abort');
   });
-  await expect(working).rejects.toMatchObject({ code: 'LOCK_LOST' });
-  expect((await client.get('job', { namespace: 'exact' }))?.value).toBe('taken');
+  await expect(working).rejects.toMatchObject({
+    code: 'LOCK_LOST',
+    message: expect.stringContaining('somebody else has changed it'),
+  });
+  expect((await client.get('job', exact))?.value).toBe('taken');
 });
 
 it('prints changes on the command line', async () => {
