@@ -34,7 +34,11 @@ const CALLS = {
   update: (index) => store.update(documentOf(index), (document) => ({ ...document, state: `state-${index}` })),
   smallUpdate: (index) => store.update(keyOf(index), (value) => ({ ...value, views: index })),
   userPut: (index) => store.putAs(index % USERS, keyOf(index), VALUE),
-  list: (index) => store.list('key-', keyOf(index), PAGE_KEYS),
+  async list(index) {
+    const [first] = await store.list('key-', keyOf(index), PAGE_KEYS);
+    if (first?.key !== keyOf(index) || first.value.version !== VALUE.version)
+      throw new Error('A listing returned a wrong key or value.');
+  },
   watch: (index) => store.watch(`watched-${index}/`),
   fill: (index) =>
     store.putAll(

@@ -28,6 +28,7 @@ export const CLIENT_LOADS = {
   strongGet: { call: 'get', inFlight: 32, isStrong: true },
   strongPut: { call: 'put', inFlight: 32, isStrong: true },
   strongUpdate: { call: 'smallUpdate', inFlight: 32, isStrong: true },
+  strongList: { call: 'list', inFlight: 32, isStrong: true },
   transfer: { call: 'transfer', inFlight: 32, isStrong: true },
   userPut: { call: 'userPut', inFlight: 32 },
 } satisfies Record<string, ClientLoad>;
@@ -35,6 +36,7 @@ export const CLIENT_LOADS = {
 const TITLES: Readonly<Record<string, string>> = {
   update: 'update of 100 kB',
   smallUpdate: 'update',
+  list: 'listing of 50 keys',
   userPut: 'put with a session per user',
 };
 

@@ -10,7 +10,7 @@ const CONNECT = {
       get: (key) => client.get(key).then((entry) => entry?.value),
       put: (key, value) => client.put(key, value),
       update: (key, change) => client.update(key, change, byFields),
-      list: (prefix, start, pageSize) => client.listPage({ prefix, start, pageSize }),
+      list: (prefix, start, pageSize) => client.listPage({ prefix, start, pageSize }).then(({ items }) => items),
       async watch(prefix) {
         for await (const { type } of client.watch(prefix)) if (type === 'ready') return;
       },
@@ -36,13 +36,20 @@ const CONNECT = {
       put: (key, value) => client.set(key, JSON.stringify(value)),
     };
   },
-  etcd: ({ Etcd3 }, options) => {
+  etcd: ({ Etcd3, Range }, options) => {
     const client = new Etcd3(options);
     const put = (key, value) => client.put(key).value(JSON.stringify(value)).exec();
     return {
       get: (key) => client.get(key).json(),
       put,
       update: (key, change) => changeInEtcd(client, [key], change),
+      async list(prefix, start, limit) {
+        const range = { key: Buffer.from(start), range_end: Range.prefix(prefix).end, limit };
+        return (await client.kv.range(range)).kvs.map(({ key, value }) => ({
+          key: `${key}`,
+          value: JSON.parse(value),
+        }));
+      },
       putAs: (_user, key, value) => put(key, value),
       transfer: (from, to) => changeInEtcd(client, [from, to], (balance = 0, at) => balance + (at === 0 ? -1 : 1)),
     };

@@ -21,7 +21,7 @@ interface Comparison {
   readonly target?: Target;
 }
 
-const { get, put, unbatchedPut, singleGet, update, strongGet, strongPut, strongUpdate, userPut, transfer } =
+const { get, put, unbatchedPut, singleGet, update, strongGet, strongPut, strongUpdate, strongList, userPut, transfer } =
   CLIENT_LOADS;
 const PLAIN: readonly Comparison[] = [
   { load: get, hasOthers: true },
@@ -36,6 +36,7 @@ const IN_CLUSTER: readonly Comparison[] = [
   { load: strongUpdate, target: { atLeast: 3 } },
   { load: userPut, target: { atLeast: 2.5 } },
   { load: transfer, target: { atLeast: 1.1 } },
+  { load: strongList },
 ];
 const SECURE = [get, put, unbatchedPut, singleGet];
 
