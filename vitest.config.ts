@@ -1,5 +1,6 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { FailuresReporter } from './test/tiers/failures-reporter.ts';
 import { NotRunReporter } from './test/tiers/not-run-reporter.ts';
 import { ProgressReporter } from './test/tiers/progress-reporter.ts';
 import { SlowFirst } from './test/tiers/slow-first.ts';
@@ -81,7 +82,7 @@ export default defineConfig({
     maxWorkers: 3,
     execArgv: FEWER_COLLECTIONS,
     sequence: { sequencer: SlowFirst },
-    reporters: [new ProgressReporter(), new SummaryReporter(), new NotRunReporter()],
+    reporters: [new ProgressReporter(), new SummaryReporter(), new NotRunReporter(), new FailuresReporter()],
     coverage: {
       include: ['packages/*/src/**/*.ts'],
       exclude: ['**/*.testing.ts'],
