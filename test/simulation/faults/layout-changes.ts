@@ -30,7 +30,6 @@ export class LayoutChanges implements Fault {
   /** That of the last change, when the present one began. */
   #epoch = 0;
   #isOver = false;
-  #isChanging = false;
   #isInjecting = false;
 
   constructor({ cluster, tell, onWipe, workloads }: Run, random: SeededRandom) {
@@ -44,7 +43,7 @@ export class LayoutChanges implements Fault {
   /** A fault that waits for a phase can outlast all others, so the time for the change counts from its end. */
   async finish(): Promise<void> {
     await untilChanged(this.#cluster, () => !this.#isInjecting);
-    await untilChanged(this.#cluster, () => !this.#isChanging);
+    await untilChanged(this.#cluster, () => !this.#cluster.isChanging);
   }
 
   stop(): void {
@@ -56,11 +55,12 @@ export class LayoutChanges implements Fault {
     while (!this.#isOver) {
       await time.sleep(this.#random.between(0, 1_500));
       if (this.#isOver) return;
-      this.#isChanging = true;
+      if (this.#cluster.isChanging) continue;
+      this.#cluster.isChanging = true;
       const { layout } = this.#cluster;
       const { regions } = this.#nextLayout();
       await this.#change({ ...layout, regions: withStoreHistory(layout.regions, regions) });
-      this.#isChanging = false;
+      this.#cluster.isChanging = false;
     }
   }
 

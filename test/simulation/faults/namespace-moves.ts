@@ -19,7 +19,6 @@ export class NamespaceMoves implements Fault {
   /** That of the last change, when the present one began. */
   #epoch = 0;
   #isOver = false;
-  #isChanging = false;
 
   constructor({ cluster, tell, workloads }: Run, random: SeededRandom) {
     this.#movable = workloads.flatMap(({ namespaces }) => namespaces).filter(({ placement }) => placement !== 'all');
@@ -29,7 +28,7 @@ export class NamespaceMoves implements Fault {
   }
 
   finish(): Promise<void> {
-    return untilChanged(this.#cluster, () => !this.#isChanging);
+    return untilChanged(this.#cluster, () => !this.#cluster.isChanging);
   }
 
   stop(): void {
@@ -40,9 +39,10 @@ export class NamespaceMoves implements Fault {
     while (!this.#isOver) {
       await this.#cluster.time.sleep(this.#random.between(0, 1_500));
       if (this.#isOver) return;
-      this.#isChanging = true;
+      if (this.#cluster.isChanging) continue;
+      this.#cluster.isChanging = true;
       await this.#move(this.#random.pick(this.#movable));
-      this.#isChanging = false;
+      this.#cluster.isChanging = false;
     }
   }
 
