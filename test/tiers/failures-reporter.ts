@@ -13,7 +13,7 @@ export class FailuresReporter implements Reporter {
         const name =
           task.type === 'module' ? task.relativeModuleId : `${task.module.relativeModuleId} > ${task.fullName}`;
         // A test can throw an object without a message.
-        const { message = '' } = error;
+        const message = (error as Partial<Error>).message ?? '';
         return `  ${name}: ${message.replaceAll(/\s+/g, ' ').slice(0, MESSAGE_LENGTH_MAX)}\n`;
       });
     if (lines.length > 0) process.stdout.write(`\nThese tests failed:\n${lines.join('')}`);
