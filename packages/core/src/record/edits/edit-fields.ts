@@ -1,4 +1,5 @@
 import { bytes, flag, list, nullable, text, tuple, type ValueOf, wholeNumber } from '../../base/shape.ts';
+import { AMOUNT_LENGTH_MAX } from '../values/amount.ts';
 import type { ObjectType } from '../values/object-types.ts';
 import type { Edit } from './edit.ts';
 
@@ -9,7 +10,7 @@ import type { Edit } from './edit.ts';
 export const wireEdit = tuple(
   { kind: text<Edit['kind']>(16) },
   // The amount that an increment adds.
-  { by: text(64) },
+  { by: text(AMOUNT_LENGTH_MAX) },
   // The lowest allowed result of an increment. For a merge, the string that removes a field (`removeWith`).
   { min: nullable(text(32)) },
   { max: nullable(text(32)) },

@@ -32,7 +32,10 @@ export function hasShortFingerprint(edit: Edit): boolean {
 /** Adds to a number. A key without a value counts as 0. */
 export interface Increment extends CreatingEdit {
   readonly kind: 'increment';
-  /** The step, which may have a fraction. A string holds it as a JSON number, for more digits than a double has. */
+  /**
+   * The step, which may have a fraction. A string holds it as a JSON number of at most `AMOUNT_LENGTH_MAX` characters,
+   * for more digits than a double has.
+   */
   readonly by: number | string;
   /** Rejects a value that is not an integer, as Redis's `INCR` does. */
   readonly requiresInteger?: boolean | undefined;

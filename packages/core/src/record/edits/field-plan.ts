@@ -7,7 +7,7 @@
 import { textOfUtf8 } from '../../base/texts.ts';
 import { hasMoreEntriesThan } from '../objects/collection-size.ts';
 import type { FieldValue, ObjectNode, ResolvedObject } from '../objects/resolved-object.ts';
-import { type Amount, isAmountInRange, parseAmount } from '../values/amount.ts';
+import { type Amount, isAmountInRange, parseAmount, shortenAmount } from '../values/amount.ts';
 import { parseFieldAmount } from '../values/field-amounts.ts';
 import { EMPTY_OBJECT } from '../values/json-members.ts';
 import { MERGE_BYTES_MAX, PATCH_FIELDS_MAX } from '../values/merge-json.ts';
@@ -144,7 +144,7 @@ class Planner {
   }
 
   #addIncrement(path: Path, step: Uint8Array | null, before: FieldValue): EditRejection | undefined {
-    const by = step ? parseAmount(textOfUtf8(step)) : undefined;
+    const by = step ? parseAmount(shortenAmount(textOfUtf8(step))) : undefined;
     // A missing field counts as 0. A nested object is not a number.
     const start = before instanceof Uint8Array ? parseFieldAmount(this.#object.type, before) : before ? undefined : 0n;
     if (start === undefined) return 'no-number';

@@ -1,5 +1,6 @@
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { formatAmount, parseAmountBytes } from './amount.ts';
+import { amountOfDigits, formatAmount, isAmountInRange, parseAmountBytes, shortenAmount } from './amount.ts';
 
 it.each([
   ['-1.50E1', '-15'],
@@ -15,4 +16,17 @@ it.each([
 ])('a counter takes %s as %s', (text, expected) => {
   const amount = parseAmountBytes(Buffer.from(text));
   expect(amount === undefined ? undefined : formatAmount(amount)).toBe(expected);
+});
+
+it('shortens a number of any length to one with the same amount', () => {
+  const digits = fc.string({ unit: fc.constantFrom('0', '0', '4', '5', '9'), maxLength: 90, size: 'max' });
+  const exponents = fc.oneof(fc.integer({ min: -120, max: 120 }), fc.integer({ min: -999, max: 999 }));
+  fc.assert(
+    fc.property(fc.boolean(), digits, digits, exponents, (isNegative, whole, fraction, exponent) => {
+      const text = `${isNegative ? '-' : ''}${BigInt(whole)}.${fraction}0e${exponent}`;
+      const exact = amountOfDigits(isNegative, `${whole}${fraction}0`, exponent - fraction.length - 1);
+      expect(parseAmountBytes(Buffer.from(shortenAmount(text)))).toBe(isAmountInRange(exact) ? exact : undefined);
+    }),
+    { numRuns: 1_000 },
+  );
 });

@@ -9,13 +9,16 @@ export type Amount = bigint;
 export const AMOUNT_PLACES = 17;
 /** The maximum number of digits before the decimal point in a number that can be incremented. This leaves room for sums beyond 64 bits. */
 export const AMOUNT_DIGITS_MAX = 30;
-/** The maximum length of a string that is parsed as an amount. */
+/** The maximum length of an amount as text, in a value and between nodes. `shortenAmount` makes any number fit. */
 export const AMOUNT_LENGTH_MAX = 64;
 
 const ONE = 10n ** BigInt(AMOUNT_PLACES);
 const LIMIT = ONE * 10n ** BigInt(AMOUNT_DIGITS_MAX);
 const INTEGER = /^-?(?:0|[1-9][0-9]*)$/;
 const JSON_NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:e([-+]?[0-9]{1,3}))?$/i;
+const LONG_JSON_NUMBER = /^(-?)(0|[1-9][0-9]*)(?:\.([0-9]+))?(?:e([-+]?[0-9]+))?$/i;
+/** The largest exponent that `JSON_NUMBER` matches. */
+const EXPONENT_MAX = 999;
 
 /** Parses a JSON number, and rounds it to `AMOUNT_PLACES`. Returns `undefined` for any other text. */
 export function parseAmount(text: string): Amount | undefined {
@@ -23,6 +26,22 @@ export function parseAmount(text: string): Amount | undefined {
   if (INTEGER.test(text)) return BigInt(text) * ONE;
   const [isNumber, sign, whole, fraction = '', exponent = '0'] = JSON_NUMBER.exec(text) ?? [];
   return isNumber ? amountOfDigits(sign === '-', `${whole}${fraction}`, Number(exponent) - fraction.length) : undefined;
+}
+
+/**
+ * Rewrites a JSON number that is longer than `AMOUNT_LENGTH_MAX` as one that fits, and has the same amount after
+ * rounding. A number that is out of range stays so. Any other text is returned as it is.
+ */
+export function shortenAmount(text: string): string {
+  if (text.length <= AMOUNT_LENGTH_MAX) return text;
+  const [isNumber, sign, whole = '', fraction = '', exponent = '0'] = LONG_JSON_NUMBER.exec(text) ?? [];
+  if (!isNumber) return text;
+  const digits = `${whole}${fraction}`.replace(/^0+/, '');
+  if (digits === '') return '0';
+  // Rounding looks at one digit beyond the last place, so later digits make no difference.
+  const kept = digits.slice(0, AMOUNT_DIGITS_MAX + AMOUNT_PLACES + 1);
+  const shift = Number(exponent) - fraction.length + digits.length - kept.length;
+  return `${sign}${kept}e${Math.max(-EXPONENT_MAX, Math.min(shift, EXPONENT_MAX))}`;
 }
 
 /** The number `digits` times ten to the power of `exponent`, rounded to `AMOUNT_PLACES`. */

@@ -3,11 +3,10 @@
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import { JsonError } from '@meridian/core/base/json/scanner';
+import { shortenAmount } from '@meridian/core/record/values/amount';
 import { PATCH_FIELDS_MAX } from '@meridian/core/record/values/merge-json';
 import { JsonPathError, type JsonShape, readJson, truncateForMessage } from '../json/reader.ts';
 
-/** Far longer than any step that the service accepts. Prevents parsing a number with a million digits. */
-const STEP_LENGTH_MAX = 100;
 const NAME_LENGTH_SHOWN = 120;
 const EXAMPLE = '{"items":{"tea":2}}';
 
@@ -19,7 +18,7 @@ const STEPS: JsonShape = { otherMembers: nestedObjects, partsMax: PATCH_FIELDS_M
 
 /**
  * Parses the step of an increment from raw JSON. An integer that a double represents exactly becomes a number. Any
- * other step stays text, so that it keeps its precision.
+ * other step stays text, so that it keeps its precision, and is shortened to what nodes can send each other.
  * @throws INVALID_BODY
  */
 export function parseIncrementAmount(json: Buffer): number | string {
@@ -29,9 +28,7 @@ export function parseIncrementAmount(json: Buffer): number | string {
       `"increment" must be a number${text}, or an object with a number for each field, such as ${EXAMPLE}.`,
     );
   }
-  if (json.length > STEP_LENGTH_MAX)
-    throw invalidBody(`"increment" has too many digits. Use at most ${STEP_LENGTH_MAX} characters.`);
-  const text = json.toString('latin1');
+  const text = shortenAmount(json.toString('latin1'));
   const step = Number(text);
   return Number.isSafeInteger(step) && significantDigits(text) === significantDigits(String(step)) ? step : text;
 }

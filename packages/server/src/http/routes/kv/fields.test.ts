@@ -156,7 +156,6 @@ describe('the front end', () => {
     ['{"increment":"1"}', '"increment" must be a number, not a string, or an object'],
     ['{"increment":null}', '"increment" must be a number, or an object'],
     ['{"increment":[1]}', '"increment" must be a number, or an object'],
-    [`{"increment":0.${'1'.repeat(200)}}`, '"increment" has too many digits.'],
     ['{"increment":{}}', '"increment" is an empty object.'],
     ['{"increment":{"a":1,"items":{}}}', '"increment.items" is an empty object.'],
     ['{"increment":{"items":{"tea":"2"}}}', '"increment.items.tea" must be a number, not a string.'],
