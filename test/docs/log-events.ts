@@ -46,7 +46,7 @@ export const EXPLANATIONS: Readonly<Record<string, string>> = {
   'store.unwritable': runbook('a-failing-disk-or-database'),
   'tracing.final_spans_dropped': 'The node stopped before it could export them.',
   'tracing.spans_dropped': 'They are lost. Check the collector.',
-  'upgrade.peer_too_old': 'The peer has not finished its upgrade to 0.11.0. The message says what to do.',
+  'upgrade.peer_too_old': 'The peer has not finished its upgrade to 0.12.0. The message says what to do.',
 };
 
 const INTRODUCTION = `# Log events

@@ -40,7 +40,7 @@ fixtures:
     json: '{"madeBy":14,"needed":16,"neededByAll":15}'
   protocol-of-new-store:
     note: protocol
-    json: '{"madeBy":19,"needed":19,"neededByAll":19}'
+    json: '{"madeBy":20,"needed":20,"neededByAll":20}'
   salvage:
     parsedIn: [server/src/ports/store.ts]
     note: salvage

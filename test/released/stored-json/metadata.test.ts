@@ -149,7 +149,7 @@ it('the chunks of a namespace are read and written', () =>
 
 describe('the protocol versions of a store', () => {
   function upgradeOf(store: Store): Upgrade {
-    const transport = { newestVersion: 19, requireVersion: () => {}, askVersions: () => Promise.resolve(new Map()) };
+    const transport = { newestVersion: 20, requireVersion: () => {}, askVersions: () => Promise.resolve(new Map()) };
     return new Upgrade(stub({ store, transport, peers: { all: () => [] }, log: SILENT_LOG }));
   }
 

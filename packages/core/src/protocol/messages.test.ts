@@ -11,16 +11,9 @@ import { wireShapes } from './wire-shapes.testing.ts';
 
 /** Hash of the message shapes of each protocol version. Add lines for new versions, but never change one that was released. */
 const SHAPES_BY_VERSION: Readonly<Record<number, string>> = {
-  18: '5738b8e4af9e6902fd9e79b5513198a7417135007bf7031cbdfd013ce26cc513',
   19: 'fbeec1cdce96dbea7bafd47c8e6beb04db9c5e908de8175f2e6372f21ae68b08',
+  20: 'fbeec1cdce96dbea7bafd47c8e6beb04db9c5e908de8175f2e6372f21ae68b08',
 };
-
-/** The optional fields that version 19 adds, as they appear in the shapes. Nodes send them once the upgrade is finished. */
-const SINCE_19 = [` + ${text(63).name}`];
-
-function shapesOf(version: number): string {
-  return (version < 19 ? SINCE_19 : []).reduce((shapes, field) => shapes.replace(field, ''), wireShapes());
-}
 
 /** All versions that this program supports. */
 const SUPPORTED = Array.from(
@@ -30,7 +23,7 @@ const SUPPORTED = Array.from(
 
 describe('the protocol', () => {
   it.each(SUPPORTED)('does not change in version %i', (version) => {
-    const hash = createHash('sha256').update(shapesOf(version)).digest('hex');
+    const hash = createHash('sha256').update(wireShapes()).digest('hex');
     expect(hash, 'Released nodes cannot read these messages. Add a version here and in protocol.ts.').toBe(
       SHAPES_BY_VERSION[version],
     );

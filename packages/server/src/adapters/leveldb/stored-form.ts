@@ -50,17 +50,18 @@ export const EMPTY_VALUE = Buffer.alloc(0);
 
 /** The first format number of a LevelDB store. Formats 1 to 3 are LMDB stores. */
 export const FIRST_FORMAT = 4;
-export const NEWEST_FORMAT = 12;
+export const NEWEST_FORMAT = 13;
 /** From this format on, each row is written with a checksum of its own. */
 export const CHECKSUM_FORMAT = 6;
 
 /**
  * Once a cluster requires `version` of the protocol between nodes, no node may roll back to a release without it.
  * Returns the format number that enforces this, since a release refuses to open a format that it does not know.
- * Formats 6 to 12 differ only in their number. 6 to 10 are the first that 0.4.0 to 0.8.0, respectively, cannot open,
- * 11 locks out 0.9.0 and 0.10.0, and 12 locks out 0.11.0.
+ * Formats 6 to 13 differ only in their number. 6 to 10 are the first that 0.4.0 to 0.8.0, respectively, cannot open,
+ * 11 locks out 0.9.0 and 0.10.0, 12 locks out 0.11.0, and 13 locks out 0.12.0.
  */
 export function formatForProtocol(version: number): number {
+  if (version >= 20) return 13;
   if (version >= 19) return 12;
   if (version >= 18) return 11;
   if (version >= 17) return 10;

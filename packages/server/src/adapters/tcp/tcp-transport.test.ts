@@ -1,16 +1,19 @@
 // @module-tag ci
 
 import { connect, createServer, type Socket } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf, Listener } from '../../../../../test/conformance/transport.ts';
+import { SECRET } from '../../../../../test/conformance/transport-networks.ts';
 import { freeBasePort } from '../../../../../test/support/free-ports.ts';
 import { requireLinux } from '../../../../../test/support/requirements.ts';
 import type { ConnectionRejection } from '../../ports/transport.ts';
 import { systemRandom } from '../system/system-random.ts';
+import { secretServerCallback } from '../tls/secret-tls.ts';
 import { encodeHello, encodeRejection, NONCE_CHARS } from './handshake/handshake-frames.ts';
 import type { TcpOptions } from './tcp-transport.ts';
 import { A, B, framed, lastStep, pause, Stranger, TestTransports, until, VERSIONS } from './transports.testing.ts';
@@ -173,7 +176,7 @@ describe('the tcp transport', () => {
     });
 
     it('reports the versions of both nodes, also at the dialer', async () => {
-      const server = createServer((socket) => {
+      const server = createTlsServer({ pskCallback: secretServerCallback([SECRET]) }, (socket) => {
         socket.on('error', () => {});
         socket.end(framed(encodeRejection(PROTOCOL_VERSION + 6, 'version')));
         socket.resume();
@@ -684,8 +687,8 @@ describe('the tcp transport', () => {
     const [sent, got] = [a.transport.metrics(), b.transport.metrics()];
     expect(sent.framesOut).toBe(100);
     expect(got.bytesIn).toBe(sent.bytesOut);
-    // Each of the two connections begins with a hello and a proof, after a hello that has found out about TLS.
-    expect(got.framesIn).toBe(sent.framesOut + 5);
+    // Each of the two connections begins with a hello and a proof.
+    expect(got.framesIn).toBe(sent.framesOut + 4);
     expect(sent.sendsRejected).toBe(1);
   });
 });

@@ -58,7 +58,7 @@ export interface TcpTransport extends Transport {
 
 /**
  * Sends messages over TCP, in msgpack frames. Both ends prove that they know the cluster secret (`handshake.ts`).
- * Connections use TLS, except to a node of the previous release that has no certificates (`encryption.ts`).
+ * Connections use TLS (`encryption.ts`).
  *
  * The *link* between two nodes has a main connection and a bulk data connection, both dialed by the node with the
  * smaller name. If the direct route fails, a third node may *relay* them, by forwarding their bytes.
@@ -156,7 +156,7 @@ class TcpNode implements TcpTransport {
       openConnections: this.#openConnections,
       isStopping: () => this.#isStopping,
       newHandshakeInfo: (encryption) => this.#newHandshakeInfo(encryption),
-      firstEncryption: () => firstEncryption({ versions: this.#versions, certificateMode: this.#tls.certificateMode }),
+      firstEncryption: () => firstEncryption(this.#tls.certificateMode),
       onRejectedEarly: (remote, fault, reason) => {
         this.#metrics.rejected[fault]++;
         this.#logRejection(remote, fault, reason);

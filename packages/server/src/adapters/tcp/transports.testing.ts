@@ -88,7 +88,7 @@ export async function lastStep(
 
 /** Completes the handshake at `port` as node `a`, for a connection to `b`. */
 async function proved(port: number, versions: SpokenVersions = VERSIONS): Promise<Stranger> {
-  const stranger = new Stranger(port, versions.newest < PROTOCOL_VERSION ? 'none' : 'secret');
+  const stranger = new Stranger(port, 'secret');
   expect((await lastStep(stranger, versions)).kind).toBe('proved');
   return stranger;
 }

@@ -8,8 +8,8 @@ import { secretClientOptions, secretServerCallback, WRONG_KEY_ALERT } from './se
 import { TlsPort } from './tls-port.ts';
 
 /**
- * What a connection between two nodes uses for TLS: the cluster secret, or certificates. With `none`, it either
- * leads to a node of the previous release, or ends after the hellos, which show what both sides support.
+ * What a connection between two nodes uses for TLS: the cluster secret, or certificates. With `none`, it ends
+ * after the hellos, which show what both sides support.
  */
 export type Encryption = 'none' | 'secret' | 'certificates';
 

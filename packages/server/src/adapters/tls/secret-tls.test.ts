@@ -4,7 +4,6 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { connect as connectTls, createSecureContext, createServer as createTlsServer } from 'node:tls';
 import { RESPONSE } from '@meridian/core/protocol/messages';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { SECRET } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority } from '../../../../../test/support/certificates.ts';
@@ -13,10 +12,7 @@ import { A, B, TestTransports, until } from '../tcp/transports.testing.ts';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { secretClientOptions } from './secret-tls.ts';
 
-describe.each([
-  ['during an upgrade', PROTOCOL_VERSION_MIN],
-  ['after an upgrade', PROTOCOL_VERSION],
-])('nodes without certificates, %s,', (_when, version) => {
+describe('nodes without certificates', () => {
   let transports: TestTransports;
   beforeEach(async () => {
     transports = await TestTransports.open();
@@ -28,13 +24,12 @@ describe.each([
     const b = await transports.start(B, ofB);
     const onRejected = vi.fn();
     const a = await transports.start(A, { ...ofA, peers: [] }, { onRejected });
-    for (const { transport } of [a, b]) transport.requireVersion(version);
     const port = ofA.peers?.[0]?.port ?? transports.portOf(B);
     a.transport.setNodes([{ name: B, region: '' as never, peer: `127.0.0.1:${port}` }]);
     return { a, b, onRejected };
   }
 
-  it('send nothing readable, and no plain hello unless a peer may be older', async () => {
+  it('send nothing readable, not even a hello', async () => {
     const seen: Buffer[] = [];
     const wire = createServer((near) => {
       near.on('data', (bytes: Buffer) => seen.push(bytes));
@@ -47,7 +42,7 @@ describe.each([
     for (const lane of ['urgent', 'bulk'] as const) a.transport.send(B, [RESPONSE, 1, null, 'a diagnosis'], lane);
     await until(() => b.listener.messages.length === 2);
     const isSeen = (text: string) => Buffer.concat(seen).includes(text);
-    expect([isSeen('diagnosis'), isSeen('meridian')]).toEqual([false, version === PROTOCOL_VERSION_MIN]);
+    expect([isSeen('diagnosis'), isSeen('meridian')]).toEqual([false, false]);
     expect([...a.log.warnings(), ...b.log.warnings()]).toEqual([]);
   });
 

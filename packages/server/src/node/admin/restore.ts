@@ -17,7 +17,7 @@ import { withTtl } from '../kv/ttl.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { ensureValidPlacement, ensureWillHaveReplicas } from '../namespaces/placement-checks.ts';
-import { ensureKeepsResidency, ensurePlacedWithin, ensureResidencyIsObeyed } from '../namespaces/residency-checks.ts';
+import { ensureKeepsResidency, ensurePlacedWithin } from '../namespaces/residency-checks.ts';
 import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type {
   RestoreCounts,
@@ -33,8 +33,7 @@ import type { RequestOptions } from '../service/request.ts';
 import type { Clocks, NodeContext } from '../store/context.ts';
 import type { KeyWrite } from '../store/writes/next-record.ts';
 
-type Dependencies = Clocks &
-  Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'self' | 'upgrade' | 'valueCompressor'>;
+type Dependencies = Clocks & Pick<NodeContext, 'catalog' | 'placement' | 'seal' | 'self' | 'valueCompressor'>;
 
 /** A namespace that was prepared for a restore is removed if the restore does not complete within this time. */
 const RESTORE_MS_MAX = 7 * 24 * 3_600_000;
@@ -92,7 +91,6 @@ export class Restore implements RestoreService {
   ): Promise<NamespaceId> {
     if (!isNamespaceName(name)) throw invalidNameError(name);
     if (settings.placement !== undefined) ensureValidPlacement(settings.placement, this.#context);
-    if (settings.residency) await ensureResidencyIsObeyed(this.#context, options);
     const nowMs = this.#context.clusterClock.wallMs();
     const definition = await this.#collaborators.definitions.change(name, options, (found) => {
       const previousDefinition = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);

@@ -243,7 +243,7 @@ describe('a node of the previous release whose own upgrade is not finished', () 
         if (from === 'us-1') sentKinds.add(message[KIND]);
         else if (message[KIND] === PING && !isFinished)
           for (const extra of message.at(-1) as unknown as [number, unknown][])
-            if (extra[0] === EXTRA.versions) extra[1] = ['0.11.0', tooOld, tooOld];
+            if (extra[0] === EXTRA.versions) extra[1] = ['0.12.0', tooOld, tooOld];
         return true;
       };
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
@@ -254,11 +254,11 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
       // A node that is still starting pings only after it has seen an origin.
       expect([...sentKinds]).toEqual([ORIGIN]);
-      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.11\.0 is not finished.*Stop all nodes/);
+      expect(await health()).toMatch(/eu-1.*its upgrade to 0\.12\.0 is not finished.*Stop all nodes/);
       isFinished = true;
       await cluster.settle();
       expect(await cluster.get('eu-1', 'k')).toEqual(['written meanwhile']);
-      expect(await health()).not.toContain('0.11.0 is not finished');
+      expect(await health()).not.toContain('0.12.0 is not finished');
     }));
 });
 

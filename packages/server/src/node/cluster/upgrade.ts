@@ -55,7 +55,7 @@ export interface UpgradeDependencies {
   readonly isRetired: (store: StoreName) => boolean;
   readonly clock: Clock;
   readonly log: Log;
-  /** The release number of this program, such as `0.11.0`, as opposed to its protocol version. */
+  /** The release number of this program, such as `0.12.0`, as opposed to its protocol version. */
   readonly program: string;
 }
 
@@ -110,7 +110,7 @@ export class Upgrade implements UpgradeService {
     if (isOld)
       log.warn(
         { event: 'upgrade.store_converted' },
-        'the store was upgraded; releases before 0.11.0 can no longer open it',
+        'the store was upgraded; releases before 0.12.0 can no longer open it',
       );
     // A new single-node cluster has no peers to wait for, so even its first write uses the newest rules.
     if (

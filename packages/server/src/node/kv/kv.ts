@@ -2,7 +2,6 @@
 
 import type { Sequence } from '@meridian/core/base/ids';
 import { SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
-import { COMMIT_IDS_SINCE } from '@meridian/core/protocol/protocol';
 import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
@@ -35,7 +34,7 @@ import { Writes } from './write.ts';
 type Dependencies = Pick<
   NodeContext,
   // The store, and the state that tracks which data it may be missing.
-  | ('store' | 'localStore' | 'upgrade' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
+  | ('store' | 'localStore' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
@@ -141,7 +140,7 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
   return {
     keyValues,
     severalKeys: new SeveralKeys(context, { namespaces, reads, writes, updates, locks }),
-    transactions: new Transactions(writes, () => context.upgrade.isEnabled(COMMIT_IDS_SINCE)),
+    transactions: new Transactions(writes),
     listing,
     tokens,
     slowRequests,

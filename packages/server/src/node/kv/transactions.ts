@@ -10,10 +10,8 @@ import type { Writes } from './write.ts';
  */
 export class Transactions implements TransactionService {
   readonly #writes: Writes;
-  readonly #acceptsWriteIds: () => boolean;
 
-  constructor(writes: Writes, acceptsWriteIds: () => boolean) {
-    this.#acceptsWriteIds = acceptsWriteIds;
+  constructor(writes: Writes) {
     this.#writes = writes;
   }
 
@@ -25,12 +23,6 @@ export class Transactions implements TransactionService {
     checkTransactionLimits(operations);
     const committed = await this.#writes.commit(name, { kind: 'transaction', operations, forUpdate }, options);
     const { outcomes, isRepeat = false, hasReservation = false, isOptimistic = false } = committed;
-    return {
-      results: outcomes as readonly KeyOperationResult[],
-      isRepeat,
-      hasReservation,
-      isOptimistic,
-      acceptsWriteIds: this.#acceptsWriteIds(),
-    };
+    return { results: outcomes as readonly KeyOperationResult[], isRepeat, hasReservation, isOptimistic };
   }
 }

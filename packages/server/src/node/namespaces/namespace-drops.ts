@@ -32,10 +32,7 @@ import {
 import { ensureWillHaveReplicas } from './placement-checks.ts';
 import { ensureKeepsResidency } from './residency-checks.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'upgrade' | 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'
->;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'>;
 
 /**
  * Staggers the nodes' attempts to end the retention of a dropped namespace, since only one node has to
@@ -78,10 +75,6 @@ export class NamespaceDrops implements DropService {
    */
   restorable(): readonly DroppedNamespace[] {
     return this.#context.catalog.restorable().filter(({ isFilling }) => !isFilling);
-  }
-
-  needsConfirmation(): boolean {
-    return this.#context.upgrade.status().isFinished;
   }
 
   /**

@@ -24,17 +24,9 @@ import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceExistsError, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLocalReadRegionsExist, ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
-import {
-  ensurePlacedWithin,
-  ensureResidencyIsObeyed,
-  ensureResidencyRegionsExist,
-  ensureWillBeBackedUp,
-} from './residency-checks.ts';
+import { ensurePlacedWithin, ensureResidencyRegionsExist, ensureWillBeBackedUp } from './residency-checks.ts';
 
-type Dependencies = Pick<
-  NodeContext,
-  'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
->;
+type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
 
 /** How many definition reads a node starts per turn of the event loop. This many take a few milliseconds. */
 const READS_PER_TURN = 64;
@@ -192,7 +184,6 @@ export class Namespaces implements NamespaceService {
   async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
     this.#check(name, settings);
     if (name === DEFAULT_NAMESPACE) throw namespaceExistsError(name);
-    if (settings.residency) await ensureResidencyIsObeyed(this.#context, options);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExistsError(name);
       return this.#newDefinition(name, found, settings);
@@ -210,7 +201,6 @@ export class Namespaces implements NamespaceService {
     this.#check(name, change);
     // The cluster must agree on the initial definition of `default` before that definition can be changed.
     if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
-    if (change.residency) await ensureResidencyIsObeyed(this.#context, options);
     if (change.placement !== undefined || change.residency) await this.#movePlacement(name, change, options);
     let isNew = false;
     let formerResidency: Residency;

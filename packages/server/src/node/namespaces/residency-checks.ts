@@ -10,18 +10,8 @@ import {
   residencyError,
   residencyText,
 } from '@meridian/core/cluster/placement/residency';
-import { RESIDENCY_SINCE } from '@meridian/core/protocol/protocol';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
-import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
-
-/** @throws UPGRADE_NOT_READY while a node may still be rolled back to a release that ignores residencies */
-export async function ensureResidencyIsObeyed(
-  { upgrade }: Pick<NodeContext, 'upgrade'>,
-  options: RequestOptions,
-): Promise<void> {
-  await upgrade.ensureEnabled(RESIDENCY_SINCE, 'A namespace can have a residency', options);
-}
 
 /**
  * A region that has left the cluster may stay in a residency, so a name that another residency has is accepted too.

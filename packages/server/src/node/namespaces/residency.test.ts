@@ -1,5 +1,4 @@
 import { changeCopyingSettings } from '@meridian/core/cluster/placement/namespace-settings';
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -22,22 +21,3 @@ it('lets no dropped namespace without the residency replace the live one', () =>
     await namespaces.create('shop', { residency: ['eu'] }, optionsOf());
     expect(await codeOf(drops.replace('shop', id, optionsOf()))).toBe('OUTSIDE_RESIDENCY');
   }));
-
-it('accepts no residency while a node runs the previous release', () =>
-  onCluster(
-    THREE_REGIONS,
-    async (cluster) => {
-      const { namespaces, backups, backupRestore } = cluster.node('us-1').service;
-      const settings = { residency: ['us'], placement: { us: 1 } };
-      for (const call of [
-        () => namespaces.create('shop', settings, optionsOf()),
-        () => namespaces.put('shop', settings, optionsOf()),
-        () => backupRestore.prepare('shop', settings, { generation: 1 }, optionsOf()),
-        () => backups.start({ target: 'file:///backups', region: 'us' }, optionsOf()),
-      ])
-        expect(await codeOf(call())).toBe('UPGRADE_NOT_READY');
-    },
-    (cluster) => {
-      cluster.member('ap-1').protocol = PROTOCOL_VERSION_MIN;
-    },
-  ));

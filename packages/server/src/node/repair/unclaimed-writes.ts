@@ -7,9 +7,6 @@ type Dependencies = Pick<
   'appliedSequences' | 'bootstrap' | 'catalog' | 'incompleteStores' | 'oldCopies' | 'peers' | 'self' | 'store'
 >;
 
-/** The protocol version from which nodes claim such writes. A store removes nothing while its claims are behind a peer's. */
-const CLAIMED_SINCE = 19;
-
 /**
  * The writes of gone store ids that dead rows have, but that no store claims. Those rows can never be removed. An
  * offline change of an earlier release leaves them, because it resets the claims of all stores at once.
@@ -55,7 +52,7 @@ export class UnclaimedWrites {
     const { bootstrap, catalog, incompleteStores, oldCopies, peers } = this.#context;
     const isWhole = (name: StoreName): boolean => {
       const peer = peers.bestNodeOfStore(name);
-      if (!peer || !peers.isLive(peer) || (peer.protocol ?? 0) < CLAIMED_SINCE) return false;
+      if (!peer || !peers.isLive(peer)) return false;
       const isInSamePhase = peer.layoutProgress.epoch === catalog.layout.epoch;
       return peer.isBootstrapped && peer.isClean && isInSamePhase && !incompleteStores.has(peer.storeId);
     };

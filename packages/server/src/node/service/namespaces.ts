@@ -8,7 +8,6 @@ import {
   onlyVisibleNamespaces,
   type PermissionRules,
   requiresNamespaceAdmin,
-  requiresNoPermission,
   requiresOnCluster,
   requiresOnKey,
 } from './permissions.ts';
@@ -74,8 +73,6 @@ export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
 
 export interface DropService {
   restorable(): readonly DroppedNamespace[];
-  /** False during the upgrade from 0.11.0, whose nodes reject a confirmed drop. */
-  needsConfirmation(): boolean;
   /**
    * Drops a namespace. Returns the dropped namespace and until when it can be restored, or `undefined`
    * if its data is deleted immediately.
@@ -93,7 +90,6 @@ export interface DropService {
 
 export const DROP_PERMISSIONS: PermissionRules<DropService> = {
   restorable: onlyVisibleNamespaces,
-  needsConfirmation: requiresNoPermission,
   drop: requiresNamespaceAdmin('drop namespace'),
   purge: requiresNamespaceAdmin('purge namespace'),
   purgeById: requiresNamespaceAdmin('purge namespace'),

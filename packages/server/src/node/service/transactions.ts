@@ -32,8 +32,6 @@ export interface TransactionResult {
   readonly hasReservation: boolean;
   /** Whether the read was optimistic, so that its value may be stale. See `RequestOptions.allowsOptimisticRead`. */
   readonly isOptimistic: boolean;
-  /** Whether a commit may have a write id in place of an idempotency key. */
-  readonly acceptsWriteIds: boolean;
 }
 
 export interface FailedOperation {

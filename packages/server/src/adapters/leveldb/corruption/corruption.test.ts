@@ -244,10 +244,10 @@ describe('a store that was corrupted while it was closed', () => {
   });
 
   it.each([
-    { needed: PROTOCOL_VERSION_MIN, hasOtherStores: false, format: 11 },
-    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 12 },
+    { needed: PROTOCOL_VERSION_MIN, hasOtherStores: false, format: 12 },
+    { needed: PROTOCOL_VERSION, hasOtherStores: true, format: 13 },
     { needed: undefined, hasOtherStores: true, format: 7 },
-    { needed: undefined, hasOtherStores: false, format: 12 },
+    { needed: undefined, hasOtherStores: false, format: 13 },
   ])('gets a format although its head is lost: %o', async ({ needed, hasOtherStores, format }) => {
     const store = await open();
     if (needed) await store.setMetadataEntry(PROTOCOL_METADATA, JSON.stringify({ needed }));
@@ -338,8 +338,8 @@ describe('a store that is corrupted while it is open', () => {
 });
 
 it.each([
-  [PROTOCOL_VERSION_MIN, 11],
-  [PROTOCOL_VERSION, 12],
+  [PROTOCOL_VERSION_MIN, 12],
+  [PROTOCOL_VERSION, 13],
 ])('a store that needs version %i keeps format %i through later writes and a salvage', async (version, format) => {
   const store = await open();
   await Promise.all([store.requireVersion(version), write(store, KEYS, textOf)]);

@@ -1,30 +1,20 @@
 // Chooses the encryption of a connection between two nodes.
 
-import type { SpokenVersions } from '../../../ports/transport.ts';
 import type { CertificateMode, Encryption } from '../../tls/peer-tls.ts';
 import type { Hello } from './handshake-frames.ts';
 
-/** From this protocol version on, every node supports TLS with the cluster secret. */
-const SECRET_TLS_VERSION = 19;
-
-interface Self {
-  readonly versions: SpokenVersions;
-  readonly certificateMode: CertificateMode;
-}
-
 /**
- * How to dial a peer whose hello is unknown. `none` costs two more round trips if the peer supports TLS, so it is
- * used only while the peers may differ: during an upgrade, and while certificates are being added.
+ * How to dial a peer whose hello is unknown. `none` ends after the hellos, and so costs two more round trips. It is
+ * used only while certificates are being added, when the peers may differ.
  */
-export function firstEncryption({ versions, certificateMode }: Self): Encryption {
-  if (certificateMode === 'require') return 'certificates';
-  return certificateMode === 'off' && versions.oldest >= SECRET_TLS_VERSION ? 'secret' : 'none';
+export function firstEncryption(mode: CertificateMode): Encryption {
+  if (mode === 'require') return 'certificates';
+  return mode === 'off' ? 'secret' : 'none';
 }
 
 /** What a connection to the sender of `hello` must use. */
-export function requiredEncryption({ versions, certificateMode }: Self, hello: Hello): Encryption {
-  if (certificateMode === 'require' || (certificateMode === 'accept' && hello.hasCertificates)) return 'certificates';
-  return Math.min(versions.newest, hello.versions.newest) >= SECRET_TLS_VERSION ? 'secret' : 'none';
+export function requiredEncryption(mode: CertificateMode, hello: Hello): Encryption {
+  return mode === 'require' || (mode === 'accept' && hello.hasCertificates) ? 'certificates' : 'secret';
 }
 
 const BY_STRENGTH: readonly Encryption[] = ['none', 'secret', 'certificates'];

@@ -20,7 +20,7 @@ function self(node: string, change: Partial<LocalHandshakeInfo> = {}): LocalHand
     key: KEY,
     nonce: systemRandom.id(NONCE_CHARS),
     certificateMode: 'off',
-    encryption: 'none',
+    encryption: 'secret',
     isKnownPeer: (name) => ['a', 'b', 'c'].includes(name),
     ...change,
   };
@@ -90,14 +90,14 @@ describe('the handshake', () => {
   });
 
   it('reports at both ends that there is no common version', () => {
-    const [old, today] = [{ versions: { oldest: 14, newest: 17 } }, { versions: { oldest: 18, newest: 19 } }];
+    const [old, today] = [{ versions: { oldest: 14, newest: 18 } }, { versions: { oldest: 19, newest: 20 } }];
     expect(converse(self('a', old), 'b', self('b', today))).toEqual({
-      atDialer: 'version: the peer refused: it uses protocol version 19, this node 14 to 17',
+      atDialer: 'version: the peer refused: it uses protocol version 20, this node 14 to 18',
       atListener:
-        'version: it uses protocol version 17, this node 18 to 19. Upgrade it to 0.11.0 and finish that upgrade first, or stop all nodes and start them with this version',
+        'version: it uses protocol version 18, this node 19 to 20. Upgrade it to 0.12.0 and finish that upgrade first, or stop all nodes and start them with this version',
     });
     expect(converse(self('a', today), 'b', self('b', old)).atListener).toBe(
-      'version: it uses protocol version 18, this node 14 to 17',
+      'version: it uses protocol version 19, this node 14 to 18',
     );
   });
 
@@ -107,13 +107,8 @@ describe('the handshake', () => {
     expect(told(there.handleFrame(encodeProof(new Uint8Array(32))))).toMatch(/^garbage: /);
   });
 
-  /** `old`: the release before TLS with the secret. */
-  const nodeWith = (name: string, setting: string, encryption: Encryption) =>
-    self(name, {
-      encryption,
-      certificateMode: setting.replace('old ', '') as CertificateMode,
-      versions: { oldest: 18, newest: setting.startsWith('old') ? 18 : 19 },
-    });
+  const nodeWith = (name: string, certificateMode: CertificateMode, encryption: Encryption) =>
+    self(name, { encryption, certificateMode, versions: { oldest: 19, newest: 19 } });
 
   it.each([
     ['off', 'off', 'none', 'needs secret'],
@@ -122,34 +117,24 @@ describe('the handshake', () => {
     ['accept', 'accept', 'none', 'needs certificates'],
     ['accept', 'accept', 'secret', 'needs certificates'],
     ['accept', 'require', 'none', 'needs certificates'],
-    ['accept', 'old accept', 'none', 'needs certificates'],
-    ['off', 'old off', 'none', 'proved b, version 18'],
-    ['off', 'old accept', 'none', 'proved b, version 18'],
-    ['accept', 'old off', 'none', 'proved b, version 18'],
-    ['old off', 'accept', 'none', 'proved b, version 18'],
-    ['old accept', 'off', 'none', 'proved b, version 18'],
     ['off', 'accept', 'secret', 'proved b, version 19'],
     ['require', 'accept', 'certificates', 'proved b, version 19'],
     ['off', 'require', 'secret', 'tls: the peer refused: it requires a certificate; set --peer-tls at this node'],
-    ['old off', 'require', 'none', 'tls: the peer refused: it requires a certificate; set --peer-tls at this node'],
   ] as const)('from "%s" to "%s" with the encryption %s: %s', (here, there, encryption, atDialer) => {
     expect(converse(nodeWith('a', here, encryption), 'b', nodeWith('b', there, encryption)).atDialer).toBe(atDialer);
   });
 
-  it('rejects a dialer that goes on without TLS, although both sides support it', () => {
+  it('rejects a dialer that goes on without TLS', () => {
     expect(converse(nodeWith('a', 'off', 'secret'), 'b', nodeWith('b', 'off', 'none')).atListener).toMatch(
       /^tls: "a" does not use TLS/,
     );
   });
 
-  it.each([
-    ['certificates', 'old accept', '+018', '~018'],
-    ['the secret', 'off', '~019', '~018'],
-  ])('fails if somebody on the way hides that both sides can use TLS with %s', (_what, setting, offer, forged) => {
-    const there = listenerHandshake(nodeWith('b', setting, 'none'));
-    const here = dialerHandshake(nodeWith('a', setting, 'none'), B, firstConnection());
+  it('fails if somebody on the way hides that both sides have certificates', () => {
+    const there = listenerHandshake(nodeWith('b', 'accept', 'secret'));
+    const here = dialerHandshake(nodeWith('a', 'accept', 'secret'), B, firstConnection());
     const response = Buffer.from(replyOf(there.handleFrame(here.firstFrame)));
-    response.write(forged, response.lastIndexOf(offer));
+    response.write('~019', response.lastIndexOf('+019'));
     const proof = replyOf(here.handleFrame(response));
     expect(there.handleFrame(proof).kind).toBe('failed');
   });

@@ -126,7 +126,7 @@ export function dialerHandshake(self: LocalHandshakeInfo, to: NodeName, intent: 
             'wrong-node',
             `${quoted(frame.from)} responded instead of ${quoted(to)}; check the peer addresses in the cluster file`,
           );
-        const encryption = requiredEncryption(self, frame);
+        const encryption = requiredEncryption(self.certificateMode, frame);
         if (isWeaker(self.encryption, encryption)) return { kind: 'needs-tls', encryption };
         listenerHello = Uint8Array.from(bytes);
         version = newestCommonVersion(self, frame);
@@ -166,14 +166,14 @@ export function listenerHandshake(self: LocalHandshakeInfo): Handshake {
         return { kind: 'continue', reply: listenerHello };
       }
       if (frame?.kind !== 'proof' || !frame.purpose) return rejectUnexpectedFrame(frame, self);
-      const required = requiredEncryption(self, hello);
+      const required = requiredEncryption(self.certificateMode, hello);
       if (isWeaker(self.encryption, required))
         return rejectionWithReply(
           self,
           'tls',
           required === 'certificates'
             ? `${quoted(hello.from)} has no certificate, which this node requires; set --peer-tls on that node`
-            : `${quoted(hello.from)} does not use TLS, although its version supports it`,
+            : `${quoted(hello.from)} does not use TLS`,
         );
       const hellos = [opening, listenerHello] as const;
       const key = findDialerKey(frame.proof, self, [...hellos, frame.purpose]);

@@ -1,6 +1,4 @@
-import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { afterAll, beforeEach, expect, it } from 'vitest';
-import { TWO_REGIONS } from '../../../node/simulated-node.testing.ts';
 import { openHttp } from '../../http.testing.ts';
 
 const opened = await openHttp();
@@ -28,16 +26,8 @@ it.each(['', '?purge=true', '?confirm=', '?confirm=true', '?confirm=default'])(
   },
 );
 
-it.each(['', '?confirm=shop'])('drops a namespace with the query "%s" during an upgrade', async (query) => {
-  await opened.reset({
-    regions: TWO_REGIONS,
-    prepare: (cluster) => {
-      cluster.member('eu-central-1').protocol = PROTOCOL_VERSION_MIN;
-    },
-  });
+it('drops a namespace whose name is confirmed', async () => {
   await createShop();
-  expect((await drop('?confirm=default')).statusCode).toBe(400);
-  expect(await readOrder()).toMatchObject({ value: 'lamp' });
-  expect((await drop(query)).statusCode).toBe(204);
+  expect((await drop('?confirm=shop')).statusCode).toBe(204);
   expect(await readOrder()).toMatchObject({ code: 'NAMESPACE_NOT_FOUND' });
 });

@@ -121,7 +121,7 @@ async function drop(
   const name = namespaceFromPath(request);
   // Some HTTP clients leave out that slash too.
   const { confirm, purge, id } = request.query;
-  if (confirm !== name && (confirm !== undefined || service.drops.needsConfirmation()))
+  if (confirm !== name)
     throw new MeridianError(
       'INVALID_PARAMETER',
       'This request would drop a whole namespace. Nothing was done. If you mean that, add "?confirm=" and its name.',

@@ -23,7 +23,6 @@ function coordinator() {
     store: { metadataEntry: () => String(layout.epoch) },
     catalog: { layout, all: () => [], retainedNamespaces: () => [] },
     incompleteStores: { ids: () => [] },
-    upgrade: { isEnabled: () => true },
     placement: { layout: FILE, allStores: () => FILE.regions.flatMap(({ stores }) => stores) },
     peers: {
       all: () => [],
