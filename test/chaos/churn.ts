@@ -1,4 +1,5 @@
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Cluster, newCluster } from '../support/cluster.ts';
@@ -58,7 +59,8 @@ async function sizeOf(path: string): Promise<number> {
   const entries = await readdir(path, { withFileTypes: true });
   const sizes = entries.map(async (entry) => {
     const inner = join(path, entry.name);
-    return entry.isDirectory() ? sizeOf(inner) : (await stat(inner)).blocks * 512;
+    // A compaction may have removed the file since it was listed.
+    return entry.isDirectory() ? sizeOf(inner) : (statSync(inner, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
   });
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
 }

@@ -55,8 +55,8 @@ async function must(node: string, line: string, of = cluster) {
   return result;
 }
 
-async function backupHas(name: string, text: string): Promise<boolean> {
-  const files = await filesBelow(join(cluster.directory, `backup-${name}`));
+function backupHas(name: string, text: string): boolean {
+  const files = filesBelow(join(cluster.directory, `backup-${name}`)).values();
   return files.some((file) =>
     (file.subarray(0, 4).equals(ZSTD_MAGIC) ? zstdDecompressSync(file) : file).includes(text),
   );
@@ -68,11 +68,11 @@ async function placesWith(text: string): Promise<readonly string[]> {
   const contents: Record<string, readonly (Buffer | string)[]> = {
     database: rows.flatMap(Object.values).map((cell) => (Buffer.isBuffer(cell) ? cell : String(cell))),
     cache: ((await redis.command('KEYS', '*')) as unknown[]).map(String),
-    disk: await filesBelow(cluster.storeDirectory('ap-1')),
+    disk: [...filesBelow(cluster.storeDirectory('ap-1')).values()],
     log: ['us-1', 'ap-1'].flatMap((node) => [...cluster.process(node).stdout, ...cluster.process(node).stderr]),
   };
   const places = Object.keys(contents).filter((place) => contents[place]?.some((content) => content.includes(text)));
-  for (const name of ['unknown', 'us']) if (await backupHas(name, text)) places.push(`backup ${name}`);
+  for (const name of ['unknown', 'us']) if (backupHas(name, text)) places.push(`backup ${name}`);
   return places;
 }
 
@@ -106,7 +106,7 @@ it('keeps marked keys and values at home, through an outage, backups and a resto
 
   expect(await placesWith('free-key')).toEqual(['database', 'cache', 'disk', 'backup unknown', 'backup us']);
   expect(await placesWith(MARK)).toEqual([]);
-  expect(await backupHas('eu', MARK)).toBe(true);
+  expect(backupHas('eu', MARK)).toBe(true);
 });
 
 it.each([
@@ -160,9 +160,9 @@ it('restores into a cluster elsewhere only with another residency, and backs tha
     code: 1,
     err: expect.stringContaining('No known target holds'),
   });
-  expect(await backupHas('manual', MARK)).toBe(false);
+  expect(backupHas('manual', MARK)).toBe(false);
   await must('us-1', `${create} --region us`, other);
-  expect(await backupHas('manual', MARK)).toBe(true);
+  expect(backupHas('manual', MARK)).toBe(true);
 });
 
 it('moves an existing namespace home, and names the backups that keep its older data', async () => {
@@ -178,5 +178,5 @@ it('moves an existing namespace home, and names the backups that keep its older 
   await sleep(2_500);
   const pruned = await runCommand(['backup', 'prune', 'us', '--keep', '1s', '--yes'], { folder: cluster.directory });
   expect(pruned.code, pruned.err).toBe(0);
-  expect(await backupHas('us', 'older-key')).toBe(false);
+  expect(backupHas('us', 'older-key')).toBe(false);
 }, 90_000);

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
+import { filesBelow } from '../../support/files-below.ts';
 import { AGED_KEY, agedBackup } from '../aged-backup.ts';
 import { bulkLoad, LOAD_CONNECTIONS } from '../bulk-load.ts';
 import { type Figure, figure } from '../figure.ts';
@@ -74,9 +75,7 @@ export const backupPart: Part = async (context) => {
 
 async function restoreFigure(context: PartContext, directory: string, keys: string): Promise<Figure> {
   context.say('a restore');
-  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-  const bucket = await serveBucket(new Map(paths.map((path) => [relative(directory, path), readFileSync(path)])));
+  const bucket = await serveBucket(new Map(filesBelow(directory)));
   const empty = await startNode(context.session);
   try {
     const { seconds, peakMiB } = await command(

@@ -8,7 +8,7 @@ import { SeededRandom } from '../../simulation/ports/seeded-random.ts';
 import { FREQUENT_FLUSHES, losePower, record } from '../../support/disks/power-loss.ts';
 import { type StoreCommand, StoreProcess } from '../../support/disks/store-process.ts';
 import { expectUpdates } from '../../support/expect-updates.ts';
-import { filesBelow } from '../../support/files-below.ts';
+import { filesWith } from '../../support/files-below.ts';
 import { requireSystemPackage } from '../../support/system-packages.ts';
 
 const NAME = 'us-1';
@@ -82,7 +82,7 @@ export function itSurvivesPowerLosses(losses: number): void {
       await losePower(recording, losses * 4, new SeededRandom(2), async (left, acknowledged) => {
         // The first update after it was acknowledged.
         if (!acknowledged.some((line) => line.startsWith('0 5 '))) return;
-        expect((await filesBelow(left)).some((bytes) => bytes.includes(ERASED))).toBe(false);
+        expect(filesWith(ERASED, left)).toEqual([]);
       });
     });
 

@@ -38,10 +38,10 @@ it('takes a region into the running cluster and out again, without a failed requ
   const writers = STAYING.map((node) => new Writer(started, node));
   await started.start('af-1', { args: ['--cluster', files.with] });
   await changeTo(files.with);
-  expect(await marksOn(started.storeDirectory('af-1'))).toEqual([KEY_MARK, VALUE_MARK]);
+  expect(marksOn(started.storeDirectory('af-1'))).toEqual([KEY_MARK, VALUE_MARK]);
   expect((await started.client('us-1').ring(KEY_MARK)).preferenceList.map(({ store }) => store)).toContain('af-1');
   await changeTo(files.without);
-  expect(await marksOn(started.storeDirectory('af-1'))).toEqual([]);
+  expect(marksOn(started.storeDirectory('af-1'))).toEqual([]);
 
   const moved = started.client('us-1', { namespace: 'moved' });
   await started.client('us-1').putNamespace('moved', {});
@@ -52,8 +52,8 @@ it('takes a region into the running cluster and out again, without a failed requ
     timeout: 300_000,
     interval: 500,
   });
-  expect(await marksOn(started.storeDirectory('ap-1'), [MOVED_MARK])).toEqual([]);
-  expect(await marksOn(started.storeDirectory('eu-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
+  expect(marksOn(started.storeDirectory('ap-1'), [MOVED_MARK])).toEqual([]);
+  expect(marksOn(started.storeDirectory('eu-1'), [MOVED_MARK])).toEqual([MOVED_MARK]);
   await Promise.all(writers.map((writer) => writer.stop()));
 
   expect(writers.flatMap(({ failures }) => failures)).toEqual([]);
@@ -106,7 +106,7 @@ class Writer {
 }
 
 /** The marks that some file in the directory contains. */
-async function marksOn(directory: string, marks = [KEY_MARK, VALUE_MARK]): Promise<readonly string[]> {
-  const files = await filesBelow(directory);
+function marksOn(directory: string, marks = [KEY_MARK, VALUE_MARK]): readonly string[] {
+  const files = [...filesBelow(directory).values()];
   return marks.filter((mark) => files.some((file) => file.includes(mark)));
 }

@@ -131,8 +131,8 @@ describe('a namespace without replicas in ap-northeast, used through ap-northeas
     for (const region of HOLDERS) expect(held[region]).toBeGreaterThanOrEqual(KEYS);
     for (const region of ['us-east', 'eu-central', OUTSIDE] as const) {
       const isHolder = region !== OUTSIDE;
-      expect(await isOnDisk(demo.storeDirectory(region), KEY_MARK)).toBe(isHolder);
-      expect(await isOnDisk(demo.storeDirectory(region), VALUE_MARK)).toBe(isHolder);
+      expect(isOnDisk(demo.storeDirectory(region), KEY_MARK)).toBe(isHolder);
+      expect(isOnDisk(demo.storeDirectory(region), VALUE_MARK)).toBe(isHolder);
     }
     expect(await demo.log(OUTSIDE)).not.toContain(VALUE_MARK);
   });
@@ -261,8 +261,8 @@ function receiptOf({ headers }: HttpResponse): Receipt {
   return JSON.parse(headers.get('meridian-receipt') ?? '{}') as Receipt;
 }
 
-async function isOnDisk(directory: string, text: string): Promise<boolean> {
-  const files = await filesBelow(directory);
+function isOnDisk(directory: string, text: string): boolean {
+  const files = [...filesBelow(directory).values()];
   expect(files.length).toBeGreaterThan(3);
   return files.some((file) => file.includes(text));
 }

@@ -1,12 +1,9 @@
-// @module-tag release/recovery
-
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { newCluster } from '../../support/cluster.ts';
+import { filesWith } from '../../support/files-below.ts';
 import { PostgresServer } from '../../support/postgres/postgres.ts';
 
 const SECRET = 'Qz7onlyInWhatIsErased3Xk';
@@ -22,11 +19,6 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
   await sql.connect();
   onTestFinished(() => sql.end());
   const directory: string = (await sql.query('SHOW data_directory')).rows[0].data_directory;
-  const filesWithSecret = (top: string) =>
-    readdirSync(top, { recursive: true, withFileTypes: true })
-      .flatMap((entry) => (entry.isFile() ? join(entry.parentPath, entry.name) : []))
-      .filter((file) => readFileSync(file).includes(SECRET))
-      .map((file) => relative(top, file));
   // Statistics can be compressed in their files.
   const sampled = async () => {
     const text = "SELECT tablename || '.' || attname AS name FROM pg_stats s WHERE s::text LIKE $1 ORDER BY 1";
@@ -54,9 +46,9 @@ it('leaves no erased key or value in any file of PostgreSQL, once its advice is 
   const { code, out, err } = await erase();
   expect([code, out], err).toEqual([0, expect.not.stringContaining('may stay')]);
   expect(await sampled()).toEqual(['dead_rows.key', 'records.key', 'records.record']);
-  expect(filesWithSecret(directory).sort().join()).toMatch(/base.*pg_wal/);
+  expect(filesWith(SECRET, directory).join()).toMatch(/base.*pg_wal/);
   for (const [statement] of err.matchAll(/^ .*;$/gm)) await sql.query(statement);
-  expect([await sampled(), filesWithSecret(directory), filesWithSecret(cluster.directory)]).toEqual([[], [], []]);
+  expect([await sampled(), filesWith(SECRET, directory), filesWith(SECRET, cluster.directory)]).toEqual([[], [], []]);
   for (const client of clients) {
     await client.merge('merged', { later: 1 });
     expect((await client.get('merged'))?.value).toEqual({ mail: 'new', later: 1 });

@@ -1,7 +1,7 @@
 // @module-tag release/recovery
 
 import { once } from 'node:events';
-import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { releasedProgram } from '../../released/program.ts';
 import { NEWEST } from '../../released/releases.ts';
 import { eventually } from '../../support/eventually.ts';
+import { filesWith } from '../../support/files-below.ts';
 import { freeBasePort } from '../../support/free-ports.ts';
 import { runMeridian } from '../../support/meridian-process.ts';
 import { Machine } from './machines.testing.ts';
@@ -116,9 +117,7 @@ it('takes a released cluster through an upgrade, a renewal, a leak, a dead machi
 
   // A customer wants to be forgotten.
   const filesWithSecret = () =>
-    [...machines.values()]
-      .flatMap((machine) => globSync(join(machine.directory, 'home/**')))
-      .filter((file) => statSync(file).isFile() && readFileSync(file).includes(SECRET));
+    [...machines.values()].flatMap((machine) => filesWith(SECRET, join(machine.directory, 'home')));
   await done(meridian('put', 'customer', SECRET, '--consistency', 'quorum'));
   await done(meridian('delete', 'customer'));
   expect(filesWithSecret()).not.toEqual([]);

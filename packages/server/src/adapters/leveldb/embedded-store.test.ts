@@ -1,8 +1,9 @@
-import { cpSync, readdirSync, readFileSync } from 'node:fs';
+import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { allChanges, ORIGIN, position, put, remove } from '../../../../../test/conformance/store/moves.ts';
+import { filesWith } from '../../../../../test/support/files-below.ts';
 import { StoreFullError } from '../../ports/store.ts';
 import { temporaryDirectory } from '../temporary-directory.testing.ts';
 import { DiskSpace, FREE_BYTES_TO_OPEN_MIN } from './directory/disk-space.ts';
@@ -10,13 +11,6 @@ import { withStore } from './embedded-store.testing.ts';
 import { HEAD_KEY, NEWEST_FORMAT } from './stored-form.ts';
 
 afterEach(() => vi.restoreAllMocks());
-
-function filesWith(text: string, path: string): readonly string[] {
-  const files = readdirSync(path, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  return files
-    .map(({ parentPath, name }) => join(parentPath, name))
-    .filter((file) => readFileSync(file).includes(text));
-}
 
 describe('an embedded store', () => {
   it('has after a crash all that was only in its log', async () => {

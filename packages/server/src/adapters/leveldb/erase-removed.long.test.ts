@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,6 +10,7 @@ import type { RecordKey, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { randomSource } from '@meridian/core/replication/stream-run.testing';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { filesWith } from '../../../../../test/support/files-below.ts';
 import type { Store } from '../../ports/store.ts';
 import { systemRandom } from '../system/system-random.ts';
 import { Batch } from './batch.ts';
@@ -67,11 +68,8 @@ async function erase(store: Store): Promise<void> {
   await store.eraseRemoved?.();
 }
 
-async function isOnDisk(text: string): Promise<boolean> {
-  const entries = await readdir(path, { recursive: true, withFileTypes: true });
-  const files = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
-  const contents = await Promise.all(files.map((file) => readFile(file)));
-  return contents.some((bytes) => bytes.includes(text));
+function isOnDisk(text: string): boolean {
+  return filesWith(text, path).length > 0;
 }
 
 async function expectKept(store: Store): Promise<void> {
@@ -83,10 +81,10 @@ async function expectKept(store: Store): Promise<void> {
 
 it('leaves nothing of removed records on the disk, and keeps all else', async () => {
   const store = await filledStore();
-  expect(await isOnDisk(REMOVED)).toBe(true);
+  expect(isOnDisk(REMOVED)).toBe(true);
   const { sequence, fileCreationTime, id } = store;
   await erase(store);
-  expect(await isOnDisk(REMOVED)).toBe(false);
+  expect(isOnDisk(REMOVED)).toBe(false);
   await expectKept(store);
   expect(store.id).toBe(id);
   await store.close();
@@ -174,7 +172,7 @@ it('leaves nothing of removed records although the disk fails once meanwhile', a
     const store = await filledStore();
     failOnce();
     await erase(store).catch(() => erase(store));
-    expect(await isOnDisk(REMOVED)).toBe(false);
+    expect(isOnDisk(REMOVED)).toBe(false);
     await expectKept(store);
     await store.close();
     await rm(path, { recursive: true });
@@ -189,7 +187,7 @@ it('leaves nothing of records that were removed since the last time, although no
   await erase(store);
   await write(store, removed, () => null);
   await erase(store);
-  expect(await isOnDisk(REMOVED)).toBe(false);
+  expect(isOnDisk(REMOVED)).toBe(false);
   await store.close();
 });
 
@@ -205,7 +203,7 @@ it('leaves nothing of records that were removed while LevelDB lagged behind', as
   commits.mockRestore();
   await write(store, removed, () => null);
   await erase(store);
-  expect(await isOnDisk(REMOVED)).toBe(false);
+  expect(isOnDisk(REMOVED)).toBe(false);
   await store.close();
 });
 
