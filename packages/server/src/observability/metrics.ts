@@ -1,8 +1,9 @@
-import { Counter, collectDefaultMetrics, Gauge, type Metric, Registry } from 'prom-client';
+import { Counter, Gauge, type Metric, Registry } from '@prometheus-io/client';
 import type { MeridianNode } from '../node/node.ts';
 import type { AdapterMetric, LabeledMetric } from '../ports/adapter-metric.ts';
 import { jobMetrics } from './job-metrics.ts';
 import { OperationTimes } from './operation-times.ts';
+import { collectProcessMetrics } from './process-metrics.ts';
 
 type NodeMetricsSnapshot = ReturnType<MeridianNode['metrics']>;
 
@@ -17,7 +18,7 @@ export class Metrics {
 
   constructor(labels: Readonly<Record<string, string>>) {
     this.#registry.setDefaultLabels(labels);
-    collectDefaultMetrics({ register: this.#registry });
+    collectProcessMetrics(this.#registry);
     for (const { name } of this.meter.families()) {
       const get = () => Promise.resolve(this.meter.families().find((family) => family.name === name));
       this.#registry.registerMetric({ name, get } as unknown as Metric);
@@ -316,7 +317,7 @@ export class Metrics {
   /** Registers a counter if the name ends in `_total`, and a gauge otherwise. */
   #registerLabeled({ name, help, labels: labelNames, read }: LabeledMetric): void {
     const Kind = name.endsWith('_total') ? Counter : Gauge;
-    const metric: Counter | Gauge = new Kind({
+    const metric: Counter<string> | Gauge<string> = new Kind({
       name: `meridian_${name}`,
       help,
       labelNames: [...labelNames],

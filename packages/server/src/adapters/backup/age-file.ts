@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
-import { Decrypter, Encrypter } from 'age-encryption';
+import { Decrypter, Encrypter, type Recipient } from 'age-encryption';
 
 /**
  * Encrypts and decrypts files in the format of the `age` program (age-encryption.org/v1), which can decrypt them without
@@ -16,11 +16,18 @@ const HEADER_BYTES_MAX = 64 * 1024;
 
 export function isPublicKey(text: string): boolean {
   try {
-    new Encrypter().addRecipient(text);
+    recipientOf(text);
     return true;
   } catch {
     return false;
   }
+}
+
+/** The library does not export its kinds of recipients, so one is taken from the private list of an encrypter. */
+function recipientOf(publicKey: string): Recipient {
+  const encrypter = new Encrypter();
+  encrypter.addRecipient(publicKey);
+  return (encrypter as unknown as { recipients: [Recipient] }).recipients[0];
 }
 
 /** A file's header, and the file key that the header encrypts for the recipient. */
@@ -31,13 +38,13 @@ export interface AgeHeader {
 
 export async function newHeader(publicKey: string): Promise<AgeHeader> {
   let fileKey = new Uint8Array();
+  const recipient = recipientOf(publicKey);
   const encrypter = new Encrypter();
-  encrypter.addRecipient(publicKey);
-  // The library does not return the file key. This extra recipient captures it, and adds nothing to the header.
+  // The library does not return the file key, so it is captured on its way to the recipient.
   encrypter.addRecipient({
     wrapFileKey: (key) => {
       fileKey = key.slice();
-      return [];
+      return recipient.wrapFileKey(key);
     },
   });
   const header = headerOf(await encrypter.encrypt(new Uint8Array()));

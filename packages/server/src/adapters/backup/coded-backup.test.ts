@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { Decrypter, generateHybridIdentity, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, it } from 'vitest';
 import { SimulatedTarget } from '../../../../../test/simulation/ports/simulated-target.ts';
 import { CodedBackup } from './coded-backup.ts';
@@ -18,6 +18,12 @@ const read = (stored: Uint8Array, ...identities: string[]) =>
   new CodedBackup(new SimulatedTarget(), { identities }).decode('a', stored);
 
 describe('a coded segment', () => {
+  it('can be encrypted for a post-quantum key', async () => {
+    const [hybrid, bytes] = [await generateHybridIdentity(), randomBytes(100)];
+    const backup = new CodedBackup(new SimulatedTarget(), { publicKey: await identityToRecipient(hybrid) });
+    expect(Buffer.compare(await read(await backup.encode(bytes), hybrid), bytes)).toBe(0);
+  });
+
   it.each([0, 1, CHUNK - 100, CHUNK, 3 * CHUNK])('of %i bytes is read as it was written', async (length) => {
     const { stored, bytes } = await written(length);
     expect(Buffer.compare(await read(stored, identity), bytes)).toBe(0);
