@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
+import { CONTENT_TYPE_LENGTH_MAX, KEY_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import { RESULT_KEEP_MS } from '@meridian/core/base/write-id';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
 import { TTL_SECONDS_MAX } from '@meridian/core/cluster/placement/namespace';
@@ -25,11 +26,10 @@ import { STALE_KEYS_LIFETIME_MS } from '@meridian/server/adapters/jwt/issuer-key
 import { LONG_THREADS_MAX, SPARE_THREADS } from '@meridian/server/adapters/lua/long-runs';
 import { SCRIPT_HEAP_BYTES } from '@meridian/server/adapters/lua/lua-module';
 import { TCP_LIMITS } from '@meridian/server/adapters/tcp/limits';
-import { KEY_BYTES_MAX } from '@meridian/server/admission/check-key';
 import * as http from '@meridian/server/http/limits';
 import { RECENT_WRITES_MIN } from '@meridian/server/node/kv/recent-writes';
 import * as node from '@meridian/server/node/runtime/limits';
-import { STEP_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/server/node/service/several-keys';
+import { STEP_BYTES_MAX } from '@meridian/server/node/service/several-keys';
 import { COMPRESSION_BYTES_MIN } from '@meridian/server/node/store/writes/value-compressor';
 import { CHANGES_QUEUED_PER_KEY_MAX } from '@meridian/server/node/strong/registers/proposing/key-queues';
 import { TRANSACTIONS_WAITING_MAX } from '@meridian/server/node/strong/transactions/transaction-queue';
@@ -79,7 +79,7 @@ const INTERNAL = [
 ];
 
 /** All other bounds of these modules must be on the page. */
-const bounds = numbersIn({ KEY_BYTES_MAX, RESP_LIMITS, ...http, ...node });
+const bounds = numbersIn({ CONTENT_TYPE_LENGTH_MAX, KEY_BYTES_MAX, RESP_LIMITS, ...http, ...node });
 const constants = new Map([
   ...bounds,
   ...numbersIn({

@@ -1,12 +1,11 @@
 // Builds the URL paths of requests, and validates the keys and namespace names in them.
 
+import { KEY_BYTES_MAX } from '../../../core/src/base/request-limits.ts';
 import { MeridianRequestError } from '../api/errors.ts';
 import { TextEncoder } from '../runtime/platform.ts';
 import { invalidArgumentError, TEXT, tagOf, validateArgument } from './validators.ts';
 
 export const DEFAULT_NAMESPACE = 'default';
-/** The longest key, in UTF-8 bytes. */
-export const KEY_BYTES_MAX = 1_024;
 
 declare const IS_PATH: unique symbol;
 /** A URL path in which each application-supplied name is exactly one segment. */

@@ -29,8 +29,9 @@ export type RecordKey = Branded<string, 'RecordKey'>;
 
 export const NO_SEQUENCE = 0 as Sequence;
 
+export const NAME_LENGTH_MAX = 63;
 /** The format of the names of clusters, regions, nodes, stores, tokens and roles. They appear in ids, file names and URLs. */
-export const NAME_PATTERN = '^[a-z0-9][a-z0-9-]{0,62}$';
+export const NAME_PATTERN = `^[a-z0-9][a-z0-9-]{0,${NAME_LENGTH_MAX - 1}}$`;
 
 const SEPARATOR = '\0';
 

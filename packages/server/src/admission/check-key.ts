@@ -1,7 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
+import { KEY_BYTES_MAX } from '@meridian/core/base/request-limits';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-
-export const KEY_BYTES_MAX = 1024;
 
 /**
  * Checks a decoded key: 1 to 1,024 bytes of UTF-8, and not `.` or `..`, which clients remove from paths.

@@ -73,7 +73,6 @@ export const HTTP_LIMITS: HttpLimits = {
  */
 export const BODY_BYTES_PER_SECOND_MIN = 8 * 1024;
 export const HEADER_BYTES_MAX = 16 * 1024;
-export const CONTENT_TYPE_LENGTH_MAX = 200;
 export const OPERATION_TIMEOUT_MS_MAX = 30_000;
 /** The longest that a read may wait for a change. */
 export const WAIT_MS_MAX = 600_000;

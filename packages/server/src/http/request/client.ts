@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP } from 'node:net';
+import { LOGGED_REQUEST_ID_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import type { Service } from '../../node/service/service.ts';
 
 const SERVICE = Symbol('service');
@@ -24,7 +25,7 @@ export function cachedService(request: object): Service | undefined {
 }
 
 /** Matches a client-supplied request id that is short, and safe to put in logs and headers. */
-const SAFE_ID = /^[A-Za-z0-9._:@/+=-]{1,128}$/;
+const SAFE_ID = new RegExp(`^[A-Za-z0-9._:@/+=-]{1,${LOGGED_REQUEST_ID_LENGTH_MAX}}$`);
 
 /** Uses the client's request id if it is safe. Otherwise generates an id that is unique across all nodes. */
 export class RequestIds {

@@ -2,8 +2,8 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { bareMediaType, JSON_MEDIA } from '@meridian/core/base/media-types';
+import { CONTENT_TYPE_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { ACCEPT_REQUESTING_TICKET } from '@meridian/core/base/write-id';
-import { CONTENT_TYPE_LENGTH_MAX } from '../limits.ts';
 
 export const BYTES_MEDIA = 'application/octet-stream';
 /** The whole body is the merge patch (RFC 7396). */

@@ -5,6 +5,7 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
 import { invalidBody } from '@meridian/core/base/errors';
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
+import { CONTENT_TYPE_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodeRestoredMetadata, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
 import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
@@ -16,7 +17,7 @@ import { checkKey } from '../../admission/check-key.ts';
 import { inTimeSlices } from '../../admission/time-slices.ts';
 import type { RestoredRecord, RestoredValue } from '../../node/service/backups.ts';
 import type { App, HttpContext } from '../http-context.ts';
-import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
+import { RECORDS_MAX } from '../limits.ts';
 import { allowNoBody } from '../request/body-parser.ts';
 import { SIBLINGS_MAX } from '../request/body-shapes.ts';
 import { namespaceFromPath } from '../request/call.ts';

@@ -1,6 +1,7 @@
 // The HTTP routes for WAN emulation (`--wan-lab`): network partitions, latency, bandwidth and message loss.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
+import { LINK_CHANGE_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { Type } from 'typebox';
 import type { Caller } from '../../node/service/request.ts';
 import type { Service } from '../../node/service/service.ts';
@@ -90,6 +91,10 @@ export function wanRoutes(app: App, http: HttpContext): void {
       const wan = authorizeWanEmulator(http, service, options, 'change links');
       const change = request.body;
       checkLinkChange(http, change);
+      if (change.everywhere && JSON.stringify(change).length > LINK_CHANGE_LENGTH_MAX)
+        throw invalidBody(
+          `A change for all nodes may have at most ${LINK_CHANGE_LENGTH_MAX} characters. Send it in parts.`,
+        );
       const problem = wan.apply(change);
       if (problem !== undefined) throw invalidBody(problem);
       return { body: wan.status() };

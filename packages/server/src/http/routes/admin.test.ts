@@ -120,6 +120,15 @@ describe('/admin/wan', () => {
     expect(opened.wanChanges).toEqual([]);
   });
 
+  it('rejects a change that is too long to pass on to the other nodes', async () => {
+    const pair = ['a'.repeat(60), 'b'.repeat(60)];
+    await opened.reset({ regions: Object.fromEntries(pair.map((region) => [region, 1])) });
+    const split = Array.from({ length: 1_000 }, () => pair);
+    expect((await post(JSON.stringify({ split, everywhere: true }))).json().detail).toContain('Send it in parts');
+    expect(opened.wanChanges).toEqual([]);
+    expect((await post(JSON.stringify({ split }))).statusCode).toBe(200);
+  });
+
   it('does not exist without --wan-lab', async () => {
     const without = await openHttp();
     const posted = without.call('POST', '/admin/wan', { headers: JSON_HEADERS, payload: '{"heal":true}' });

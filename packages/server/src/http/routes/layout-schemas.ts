@@ -1,7 +1,8 @@
 // The schemas that the layout, rebalance and health routes share.
 
 import { invalidBody } from '@meridian/core/base/errors';
-import { NAME_PATTERN } from '@meridian/core/base/ids';
+import { NAME_LENGTH_MAX, NAME_PATTERN } from '@meridian/core/base/ids';
+import { ADDRESS_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { CHANGE_PHASES } from '@meridian/core/cluster/placement/layout-phases';
 import { type Static, Type } from 'typebox';
 import type { RequestedRegion } from '../../node/service/layout.ts';
@@ -50,9 +51,12 @@ export const LayoutChangeFields = {
   ),
 };
 
-const Name = Type.String({ minLength: 1, maxLength: 63 });
+const Name = Type.String({ minLength: 1, maxLength: NAME_LENGTH_MAX });
 export const LayoutVersion = Type.Integer({ minimum: 1 });
-const Address = Type.String({ pattern: '^(\\[[0-9a-fA-F:.]+\\]|[^\\s:/]+):[0-9]{1,5}$', maxLength: 300 });
+const Address = Type.String({
+  pattern: '^(\\[[0-9a-fA-F:.]+\\]|[^\\s:/]+):[0-9]{1,5}$',
+  maxLength: ADDRESS_LENGTH_MAX,
+});
 const StoreFields = {
   name: Name,
   capacity: Type.Optional(Type.Number({ exclusiveMinimum: 0, maximum: 1_000, default: 1 })),

@@ -1,12 +1,13 @@
 // Schemas and validation for portable records: the JSON form in which versioned records are exported and imported.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
+import { CONTENT_TYPE_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { LEDGER_ENTRIES_MAX } from '@meridian/core/record/merge/ledger';
 import { Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import type { PortableRecord } from '../../node/service/replication.ts';
-import { CONTENT_TYPE_LENGTH_MAX, RECORDS_MAX } from '../limits.ts';
+import { RECORDS_MAX } from '../limits.ts';
 import { RECORDS_ADVICE, SIBLINGS_MAX, VECTOR_STORES_MAX } from '../request/body-shapes.ts';
 import { checkValueIfJson, decodeBase64 } from '../request/envelope.ts';
 import { compileValidator, type SchemaToCompile } from '../request/validators.ts';

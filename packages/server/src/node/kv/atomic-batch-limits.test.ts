@@ -1,8 +1,9 @@
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { expect, it, vi } from 'vitest';
 import { optionsOf } from '../cluster.testing.ts';
-import { NotAtomic, STEP_BYTES_MAX, STEP_KEYS_MAX } from '../service/several-keys.ts';
+import { NotAtomic, STEP_BYTES_MAX } from '../service/several-keys.ts';
 import { createReadBytesGuard, ensureAtomicLimits } from './atomic-batch-limits.ts';
 
 const keysOf = (count: number) => Array<string>(count).fill('k');

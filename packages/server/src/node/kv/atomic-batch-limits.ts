@@ -1,12 +1,13 @@
 // Checks the size and placement limits of an atomic multi-key operation (a *step*).
 
 import { recordKey } from '@meridian/core/base/ids';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import { utf8BytesOf } from '@meridian/core/base/texts';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX, TRANSACTION_NAME_BYTES_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { type DeciderContext, haveSameDecider } from '../eventual/deciders.ts';
 import type { RequestOptions } from '../service/request.ts';
-import { checkStepBytesLimit, NotAtomic, STEP_KEYS_MAX } from '../service/several-keys.ts';
+import { checkStepBytesLimit, NotAtomic } from '../service/several-keys.ts';
 
 /** Whether these distinct keys fit in one transaction, by count and by total name length. */
 export function fitsIntoTransaction(keys: readonly string[]): boolean {

@@ -7,6 +7,7 @@
 import { parseEtags, versionTagOf } from '@meridian/core/base/entity-tags';
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreId } from '@meridian/core/base/ids';
+import { CONDITION_VERSIONS_MAX } from '@meridian/core/base/request-limits';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { IDEMPOTENCY_KEY_LENGTH, REQUEST_ID_LENGTH_MAX } from '@meridian/core/consensus/paxos/applied-requests';
 import { type Condition, versionsInCondition } from '@meridian/core/consensus/paxos/change';
@@ -19,8 +20,6 @@ import type { Hashes } from '../../ports/hash.ts';
 import type { PutValue } from '../service/key-values.ts';
 import type { WriteConditions } from '../service/request.ts';
 
-/** The maximum number of entity tags in one `If-Match` header. */
-const TAGS_MAX = 64;
 const IDEMPOTENCY_KEY_BYTES_MAX = 256;
 /** The length of a fingerprint: 12 characters. */
 const FINGERPRINT_LENGTH = REQUEST_ID_LENGTH_MAX - IDEMPOTENCY_KEY_LENGTH;
@@ -106,10 +105,14 @@ function conditionFromTags(namespace: Namespace, header: string, seen: number | 
   for (const tag of tags) {
     const version = parseTagVersion(tag);
     if (version !== undefined && formatRegisterEtag(namespace, version) === tag) versions.push(version);
-    if (versions.length > TAGS_MAX)
-      throw new MeridianError('INVALID_PARAMETER', `"If-Match" has more than ${TAGS_MAX} tags. Send fewer.`, {
-        parameter: 'If-Match',
-      });
+    if (versions.length > CONDITION_VERSIONS_MAX)
+      throw new MeridianError(
+        'INVALID_PARAMETER',
+        `"If-Match" has more than ${CONDITION_VERSIONS_MAX} tags. Send fewer.`,
+        {
+          parameter: 'If-Match',
+        },
+      );
   }
   return { kind: 'versions', versions: seen === undefined ? versions : versions.filter((version) => version === seen) };
 }

@@ -52,9 +52,7 @@ export interface SeveralKeysService {
   ): Promise<Result>;
 }
 
-/** Limits the keys of one step in an eventual namespace, because the store processes all of them without yielding to other work. */
-export const STEP_KEYS_MAX = 5_000;
-/** The lower limit for work that can be split. */
+/** A lower limit than `STEP_KEYS_MAX`, for work that can be split. */
 export const SMALL_STEP_KEYS_MAX = 1_000;
 /**
  * Limits the bytes that one step reads, and the bytes that it writes, in an eventual namespace,

@@ -3,8 +3,9 @@
 // are committed together. A step may be retried.
 
 import { type Coroutine, PauseBudget } from '@meridian/core/base/coroutine';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import { unwrapOutcome } from '../../node/service/outcome.ts';
-import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import { NotAtomic } from '../../node/service/several-keys.ts';
 import type { Client, WatchState } from '../client.ts';
 import { runAtomicStep } from '../execution/atomic-batch.ts';
 import { toPlainRun } from '../execution/command-run.ts';

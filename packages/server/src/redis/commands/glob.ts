@@ -2,7 +2,7 @@
 
 import type { Coroutine } from '@meridian/core/base/coroutine';
 import { GlobMatcher, literalPrefixOf, parseGlob } from '@meridian/core/base/glob';
-import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
+import { KEY_BYTES_MAX } from '@meridian/core/base/request-limits';
 import { rejection } from '../protocol/replies.ts';
 import { validUtf8KeyPrefix } from '../protocol/values.ts';
 

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
+import { KEY_BYTES_MAX } from '@meridian/core/base/request-limits';
 import { expect, it } from 'vitest';
-import { KEY_BYTES_MAX } from '../../admission/check-key.ts';
 import { optionsOf } from '../../node/cluster.testing.ts';
 import { openResp } from '../resp.testing.ts';
 import { expectReplies, expectTranscript } from '../transcript.testing.ts';

@@ -3,7 +3,8 @@
 // the step has not read (`missingKeys`), the step reads them too, and runs the script again.
 
 import { eachWithPauses } from '@meridian/core/base/coroutine';
-import { NotAtomic, STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
+import { NotAtomic } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import { runAtomicStep } from '../execution/atomic-batch.ts';
 import { ReplySizeTracker } from '../execution/gathering.ts';

@@ -3,9 +3,9 @@
 // command of its connection does. A command's `keyPositions` are as in Redis: a `first` of 0 means no keys.
 
 import { type Coroutine, toCoroutine } from '@meridian/core/base/coroutine';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
-import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import type { Client, MultiTransaction, WatchState } from '../client.ts';
 import { type CommandWork, exclusiveWork, fixedReplyWork, runConcurrently } from '../execution/work.ts';
 import { versionOf } from '../execution/working-copies.ts';

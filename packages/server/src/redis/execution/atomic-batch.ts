@@ -6,6 +6,7 @@
 // attempt is discarded, and the next one reads `order:7` too. Repeating until no key is missing is *key discovery*.
 
 import { type Coroutine, isCoroutine } from '@meridian/core/base/coroutine';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import type { KeyReadResult } from '../../node/service/key-values.ts';
@@ -14,7 +15,6 @@ import {
   type KeyUpdateWrite,
   NotAtomic,
   STEP_BYTES_MAX,
-  STEP_KEYS_MAX,
 } from '../../node/service/several-keys.ts';
 import type { Reserve } from '../budget.ts';
 import type { Client } from '../client.ts';

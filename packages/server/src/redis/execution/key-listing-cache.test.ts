@@ -1,5 +1,5 @@
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import { expect, it } from 'vitest';
-import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
 import { KeyListingCache } from './key-listing-cache.ts';
 
 it('replies to a question as it did the first time, until its room is used up', async () => {

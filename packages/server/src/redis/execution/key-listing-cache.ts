@@ -1,4 +1,4 @@
-import { STEP_KEYS_MAX } from '../../node/service/several-keys.ts';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 
 /**
  * Caches the results of `KEYS` and `SCAN` across the attempts of one Redis Lua script. A script is rerun whenever it

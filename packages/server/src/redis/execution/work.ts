@@ -7,8 +7,9 @@
 // Long work is a coroutine, which `client.budget.queue` runs in time slices, so that it does not block other clients.
 
 import { type Coroutine, eachWithPauses, toCoroutine } from '@meridian/core/base/coroutine';
+import { STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
 import type { KeyReadResult, KeyWriteResult } from '../../node/service/key-values.ts';
-import { NotAtomic, STEP_KEYS_MAX, type StepOperation } from '../../node/service/several-keys.ts';
+import { NotAtomic, type StepOperation } from '../../node/service/several-keys.ts';
 import type { Client } from '../client.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { ReplyOutput } from '../protocol/output.ts';

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
+import { KEY_BYTES_MAX } from '@meridian/core/base/request-limits';
 import { type Collection, collectionTypeOf } from '@meridian/core/record/values/object-types';
-import { checkKey, KEY_BYTES_MAX } from '../../admission/check-key.ts';
+import { checkKey } from '../../admission/check-key.ts';
 import type { ReturnedValue } from '../../node/service/key-values.ts';
 import { LARGE_BYTES } from '../limits.ts';
 import { bytesToBinaryString } from './output.ts';

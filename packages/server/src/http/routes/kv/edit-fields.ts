@@ -2,6 +2,7 @@
 // The body parser leaves an increment or a merge as a `Buffer` of raw JSON, which these schemas accept as an object.
 // `parseEdit` validates its content afterwards.
 
+import { REMOVE_WITH_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { Type } from 'typebox';
 import { model, nullable, Ttl } from '../schemas.ts';
 
@@ -36,9 +37,8 @@ export const CreateIfMissing = Type.Boolean({
     'increment always does both.',
 });
 export const FieldRemovalMarker = Type.String({
-  pattern: '^[!-~]{1,32}$',
-  description:
-    'A string of up to 32 visible ASCII characters that removes a field in this merge. With it, `null` is stored like any other value.',
+  pattern: `^[!-~]{1,${REMOVE_WITH_LENGTH_MAX}}$`,
+  description: `A string of up to ${REMOVE_WITH_LENGTH_MAX} visible ASCII characters that removes a field in this merge. With it, \`null\` is stored like any other value.`,
 });
 export const NullableTtl = nullable(Ttl);
 export const INCREMENT_BOUND_FIELDS = {

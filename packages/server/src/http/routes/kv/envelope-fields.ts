@@ -1,3 +1,4 @@
+import { CONTENT_TYPE_LENGTH_MAX } from '@meridian/core/base/request-limits';
 import { type TSchema, Type } from 'typebox';
 import type { EnvelopeField } from '../../request/envelope.ts';
 import { AnyValue, COLLECTION_TYPES_DESCRIPTION, nullable, stringEnum, Ttl } from '../schemas.ts';
@@ -21,7 +22,7 @@ export const ENVELOPE_FIELDS = {
   contentType: Type.Optional(
     Type.String({
       minLength: 1,
-      maxLength: 200,
+      maxLength: CONTENT_TYPE_LENGTH_MAX,
       pattern: '^[ -~]+$',
       description:
         "The value's media type. Without `encoding`, `value` is a string containing text of this type. " +
