@@ -27,11 +27,11 @@ test('keeps both carts after a split', async ({ onTestFinished }) => {
 }, 60_000);
 
 test('keeps a login through a crash, until it expires', async ({ onTestFinished }) => {
-  const cluster = await startCluster({ regions: ['us'], nodesPerRegion: 3, access: true });
+  const cluster = await startCluster({ regions: ['us'], zones: 3, access: true });
   onTestFinished(() => cluster.stop());
 
   const admin = cluster.client('us', { namespace: 'logins' });
-  await admin.putNamespace('logins', { placement: { us: 3 } });
+  await admin.putNamespace('logins', {});
   await admin.putRole('viewer', [{ verbs: ['read'], namespace: 'logins' }]);
   const { token } = await admin.createToken('web', { roles: ['viewer'] });
   const web = cluster.client('us', { namespace: 'logins', token });

@@ -60,6 +60,23 @@ describe('the cluster of meridian/testing', () => {
     expect(alone.map((entry) => entry?.value)).toEqual([1, 2]);
   });
 
+  it('has three replicas in three zones, and serves both modes while any one node is stopped', async () => {
+    const cluster = await startCluster({ zones: 3, namespaces: { seats: { mode: 'strong' } } });
+    onTestFinished(() => cluster.stop());
+    const { regions } = await cluster.client().layout();
+    expect(regions.map(({ stores }) => stores.map(({ zone }) => zone))).toEqual([['a', 'b', 'c']]);
+    for (const [at, node] of cluster.nodes.entries()) {
+      await cluster.stopNode(node);
+      for (const namespace of ['default', 'seats'])
+        expect(await cluster.client('local', { namespace }).increment('stops')).toBe(at + 1);
+      await cluster.startNode(node);
+    }
+    await cluster.client().put('code', 1, { ttlSeconds: 600 });
+    await cluster.advanceTime(601_000);
+    for (const node of cluster.nodes) expect(await cluster.client(node).get('code')).toBeUndefined();
+    await expect(cluster.split('local')).rejects.toThrow('A split needs two regions');
+  });
+
   it('keeps a node apart that is restarted during a partition', async () => {
     const cluster = await startCluster({ regions: ['us', 'eu'] });
     onTestFinished(() => cluster.stop());

@@ -12,13 +12,14 @@ const POLL_MS = 25;
 /** The timeout is counted in polls, because a test may have mocked the clocks. */
 const POLLS_MAX = 2_400;
 const STARTS_MAX = 3;
-const OPTIONS = ['regions', 'nodesPerRegion', 'namespaces', 'rttMs', 'access'];
+const OPTIONS = ['regions', 'zones', 'nodesPerRegion', 'namespaces', 'rttMs', 'access'];
 const CLOCK_IS_RIGHT = /^\w*clock_ahead_ms(?:\{.*\})? 0$/m;
 const NODES_PER_REGION_MAX = 9;
 
 /** Starts a throwaway cluster for an application's tests. */
 export const startCluster: StartCluster = async (options = {}) => {
-  const { regions = ['local'], nodesPerRegion = 1, namespaces = {}, rttMs = 0, access = false } = options;
+  const { regions = ['local'], zones, namespaces = {}, rttMs = 0, access = false } = options;
+  const { nodesPerRegion = zones ?? 1 } = options;
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (unknown !== undefined)
     throw new TypeError(`startCluster has no option "${unknown}". Its options are ${OPTIONS.join(', ')}.`);
@@ -35,14 +36,18 @@ export const startCluster: StartCluster = async (options = {}) => {
   if (Array.isArray(namespaces))
     throw new TypeError("`namespaces` must be an object with settings by name, such as { seats: { mode: 'strong' } }.");
   if (!(rttMs >= 0)) throw new TypeError('`rttMs` must be a number of milliseconds, 0 or more.');
+  if (zones !== undefined && zones !== 2 && zones !== 3) throw new TypeError('`zones` must be the number 2 or 3.');
+  if (zones !== undefined && options.nodesPerRegion !== undefined)
+    throw new TypeError('Give either `zones` or `nodesPerRegion`, because each zone has one node.');
   if (!Number.isInteger(nodesPerRegion) || nodesPerRegion < 1 || nodesPerRegion > NODES_PER_REGION_MAX)
     throw new TypeError(`\`nodesPerRegion\` must be a whole number from 1 to ${NODES_PER_REGION_MAX}.`);
   if (typeof access !== 'boolean')
     throw new TypeError('`access` must be true or false. Create roles and tokens with `cluster.client()`.');
   const adminToken = access ? `mrd_${randomBytes(32).toString('base64url')}` : undefined;
+  const shape = { regions, nodesPerRegion, hasZones: zones !== undefined, rttMs, adminToken };
   for (let starts = 1; ; starts++) {
     const ports = await freePorts(3 * regions.length * nodesPerRegion);
-    const cluster = new Cluster(new NodeProcesses({ regions, nodesPerRegion, rttMs, adminToken }, ports), adminToken);
+    const cluster = new Cluster(new NodeProcesses(shape, ports), adminToken);
     try {
       await cluster.untilReady();
       await Promise.all(

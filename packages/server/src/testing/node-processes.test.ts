@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { NodeProcesses } from './node-processes.ts';
 
-const NO_NODES = { regions: [], nodesPerRegion: 1, rttMs: 0, adminToken: undefined };
+const NO_NODES = { regions: [], nodesPerRegion: 1, hasZones: false, rttMs: 0, adminToken: undefined };
 const NO_PROCESS = 2 ** 30;
 
 it('removes its own directory and those that dead processes of this host have left, and no others', async () => {

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 /** This relative path also works from the bundled build, which is at the same directory depth as this file. */
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '../../../../bin/meridian');
 const HOST = '127.0.0.1';
+const ZONES = ['a', 'b', 'c'];
 /** Includes the host name, because containers that share a temporary directory do not see each other's processes. */
 const DIRECTORY_PREFIX = `meridian-test-${hostname().replaceAll(/\W/g, '')}-`;
 
@@ -32,6 +33,8 @@ export interface NodeProcess {
 export interface Shape {
   readonly regions: readonly string[];
   readonly nodesPerRegion: number;
+  /** Whether each node of a region is in a zone of its own. */
+  readonly hasZones: boolean;
   readonly rttMs: number;
   /** Set if requests need a token. */
   readonly adminToken: string | undefined;
@@ -49,8 +52,9 @@ export class NodeProcesses {
   #aheadMs = 0;
 
   /** `ports` has three free ports per node: for HTTP, for peers and for Redis clients. */
-  constructor({ regions, nodesPerRegion, rttMs, adminToken }: Shape, ports: readonly number[]) {
+  constructor({ regions, nodesPerRegion, hasZones, rttMs, adminToken }: Shape, ports: readonly number[]) {
     const addressOf = (at: number, kind: number): string => `${HOST}:${ports[3 * at + kind]}`;
+    const zoneOf = (at: number): string | undefined => (hasZones ? ZONES[at % nodesPerRegion] : undefined);
     this.nodes = Array.from({ length: regions.length * nodesPerRegion }, (_, at) => {
       const region = regions[Math.floor(at / nodesPerRegion)] as string;
       const name = nodesPerRegion === 1 ? region : `${region}-${1 + (at % nodesPerRegion)}`;
@@ -67,7 +71,7 @@ export class NodeProcesses {
         longitude: 0,
         nodes: this.nodes.flatMap(({ name, region }, at) =>
           region === regionName
-            ? { name, http: addressOf(at, 0), peer: addressOf(at, 1), store: `./data/${name}` }
+            ? { name, http: addressOf(at, 0), peer: addressOf(at, 1), store: `./data/${name}`, zone: zoneOf(at) }
             : [],
         ),
       })),

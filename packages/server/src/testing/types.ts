@@ -5,10 +5,15 @@ export interface TestClusterOptions {
   /** The names of the regions. By default there is one, `local`. */
   readonly regions?: readonly string[] | undefined;
   /**
-   * The default is 1, and that node has the name of its region. Several are named `us-1`, `us-2` and so on. As in
-   * production, only one of them has each key, unless the namespace's `placement` asks for more replicas.
+   * The default is 1, and that node has the name of its region. Several are named `us-1`, `us-2` and so on. They count
+   * as one machine, so only one of them has each key, unless the namespace's `placement` asks for more replicas.
    */
   readonly nodesPerRegion?: number | undefined;
+  /**
+   * In place of `nodesPerRegion`: each region has a node in each of 2 or 3 zones, and namespaces are placed as in
+   * production. A single region with three zones has three replicas, so any one of its nodes may be stopped.
+   */
+  readonly zones?: number | undefined;
   /** Whether requests need a token. */
   readonly access?: boolean | undefined;
   /** Namespaces to create, by name. */

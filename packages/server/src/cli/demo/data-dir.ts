@@ -8,8 +8,11 @@ import type { Engine } from './settings.ts';
 const DEFAULT_DATA_DIR = SETTINGS.dataDir.defaultText;
 /** Per-engine data directories. LevelDB uses its entry only if the default directory holds PostgreSQL data. */
 const DATA_DIR_BY_ENGINE = { postgres: '.meridian/postgres', leveldb: '.meridian/leveldb' };
+/** A demo with `--zones` has other nodes than the usual one, so the two cannot share their data. */
+const ZONES_DATA_DIR = '.meridian/zones';
 
 interface Flags {
+  readonly zones?: string;
   readonly dataDir?: string;
   readonly reset?: boolean;
 }
@@ -25,7 +28,7 @@ export function chooseDataDir(
   dependencies: Pick<Dependencies, 'env' | 'workingDirectory'>,
 ): { dataDir: string; engine: Engine; isGiven: boolean } {
   const given = givenDataDir(flags, dependencies);
-  const dataDir = given ?? resolve(dependencies.workingDirectory, DEFAULT_DATA_DIR);
+  const dataDir = given ?? resolve(dependencies.workingDirectory, flags.zones ? ZONES_DATA_DIR : DEFAULT_DATA_DIR);
   const existingEngine = detectEngine(dataDir);
   const engine = wanted ?? (flags.reset ? undefined : existingEngine) ?? 'leveldb';
   const engineMatchesData = wanted === undefined || wanted === (existingEngine ?? 'leveldb');
@@ -41,7 +44,7 @@ export function possibleDataDirs(
   const given = givenDataDir(flags, dependencies);
   return given
     ? [given]
-    : [DEFAULT_DATA_DIR, ...Object.values(DATA_DIR_BY_ENGINE)].map((path) =>
+    : [DEFAULT_DATA_DIR, ZONES_DATA_DIR, ...Object.values(DATA_DIR_BY_ENGINE)].map((path) =>
         resolve(dependencies.workingDirectory, path),
       );
 }

@@ -1,6 +1,6 @@
 // Defines the `meridian demo` and `meridian demo add-node` commands.
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { settingsOfScope } from '../../config/settings.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { addSettings, formatExamples, settingOption } from '../input/options.ts';
@@ -14,6 +14,12 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
     );
   addSettings(demo, [...settingsOfScope('demo'), 'redisListen', 'console', 'allowedHosts'])
     .option('--no-wan', 'do not emulate the round-trip times between regions')
+    .addOption(
+      new Option(
+        '--zones <N>',
+        'start a region with a node in each of 2 or 3 zones, or several such regions with --regions. The default data directory is then .meridian/zones',
+      ).conflicts('nodesPerRegion'),
+    )
     .option(
       '--nodes-per-region <N>',
       'nodes in each region, up to 6: each with its own store, in up to three zones',
@@ -36,6 +42,7 @@ export function addDemoCommand(root: Command, dependencies: Dependencies): void 
       'after',
       formatExamples(
         'meridian demo',
+        'meridian demo --zones 3',
         'meridian demo --engine postgres --cache redis',
         'meridian demo --regions us-east,eu-west --base-port 9001 --data-dir /tmp/two',
       ),

@@ -20,28 +20,21 @@ import { checkFetchAllowsPorts, checkPortsAreFree } from './free-ports.ts';
 import { addNodeToDemo, joinLateNodes, type RunningDemo } from './growth.ts';
 import { nodesOf } from './nodes.ts';
 import { LOCK_FILE } from './own-files.ts';
-import {
-  checkNoForeignClusterFile,
-  lookUpRegionLocation,
-  nodeHasFiles,
-  prepareDemo,
-  requiredFreeAddresses,
-  resetDemo,
-} from './plan.ts';
+import { checkNoForeignClusterFile, nodeHasFiles, prepareDemo, requiredFreeAddresses, resetDemo } from './plan.ts';
 import { DemoProcesses, type NodeFlags } from './processes.ts';
 import { chooseRedisAddresses } from './redis-ports.ts';
 import { deleteOrphanedDatabase, hasPasswordFile } from './region-database.ts';
 import type { DemoSettings, Engine } from './settings.ts';
+import { parseShape, type ShapeFlags } from './shape.ts';
 import { waitUntilHealthy } from './wait-for-regions.ts';
 import { welcomeLines } from './welcome.ts';
 
-interface DemoFlags {
+interface DemoFlags extends ShapeFlags {
   /** False with `--no-wan`. */
   readonly wan: boolean;
   readonly dataDir?: string;
   readonly engine?: string;
   readonly cache?: string;
-  readonly nodesPerRegion?: string;
   readonly secure?: boolean;
   readonly verbose?: boolean;
   readonly reset?: boolean;
@@ -93,7 +86,6 @@ async function runDemo(flags: DemoFlags, dependencies: Dependencies): Promise<vo
 
 function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { settings: DemoSettings; options: RunOptions } {
   const wanted = parseEngine(flags.engine);
-  const nodesPerRegion = parseNodeCount(flags.nodesPerRegion);
   const {
     regions,
     basePort,
@@ -106,8 +98,13 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
     flags,
     dependencies,
   );
-  const places = regions.map(lookUpRegionLocation);
+  const shape = parseShape(flags, regions);
   const { dataDir, engine, isGiven } = chooseDataDir(wanted, flags, dependencies);
+  if (shape.hasZones && engine === 'postgres')
+    throw new SettingError(
+      '--zones',
+      `with PostgreSQL, the nodes of a region share one store, which has no zone; use --nodes-per-region ${shape.nodesPerRegion}`,
+    );
   const hasCache = isCacheWanted(flags.cache, engine);
   const cacheProgram = hasCache ? findCacheProgram(dependencies.env) : undefined;
   const { wan, verbose = false, secure: isSecure = false } = flags;
@@ -117,7 +114,7 @@ function parseDemoFlags(flags: DemoFlags, dependencies: Dependencies): { setting
       `anyone who reaches ${redisListen} could read and delete everything. Add --secure, or listen on 127.0.0.1`,
     );
   return {
-    settings: { places, basePort, nodesPerRegion, dataDir, engine, hasCache, isSecure },
+    settings: { ...shape, basePort, dataDir, engine, hasCache, isSecure },
     options: { wan, verbose, console, allowedHosts, corsOrigins, redisListen, cacheProgram, hasOwnDataDir: isGiven },
   };
 }
@@ -202,10 +199,7 @@ function printWelcome(
   const { out } = styles(dependencies);
   const { stdout } = dependencies;
   const nodes = nodesOf(file);
-  const redisByRegion = file.regions.flatMap(
-    ({ nodes: [first] }) => redis[nodes.findIndex(({ name }) => name === first?.name)] ?? [],
-  );
-  const features = { hasWan: wan, hasConsole: console === 'on', redis: redisByRegion, hasOwnDataDir };
+  const features = { hasWan: wan, hasConsole: console === 'on', redis, hasOwnDataDir };
   stdout.write(`${welcomeLines(file, protection, features, dependencies, out).join('\n')}\n`);
   // The process ids of many nodes would not fit on one line. Each id is also in a file in the data directory.
   const ids =
@@ -225,12 +219,6 @@ function isCacheWanted(cache: string | undefined, engine: Engine): boolean {
       'only PostgreSQL has a cache; add --engine postgres (with "make run": ENGINE=postgres)',
     );
   return true;
-}
-
-function parseNodeCount(text = '1'): number {
-  if (!/^[1-6]$/.test(text))
-    throw new SettingError('--nodes-per-region', `expected a number from 1 to 6, found '${text}'`);
-  return Number(text);
 }
 
 function parseEngine(engine: string | undefined): Engine | undefined {

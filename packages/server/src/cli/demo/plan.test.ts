@@ -171,12 +171,24 @@ describe('meridian demo leaves the data alone', () => {
     ['--engine postgres', 'holds data of the engine leveldb'],
     ['--nodes-per-region 6', 'holds data for --nodes-per-region 1'],
     ['--reset --nodes-per-region 7', 'from 1 to 6'],
+    ['--zones 3', 'holds data for --nodes-per-region 1'],
+    ['--reset --zones 4', "expected 2 or 3, found '4'"],
+    ['--reset --zones a,b,c', 'expected 2 or 3'],
+    ['--reset --zones 3 --nodes-per-region 3', 'cannot be used with'],
+    ['--reset --zones 3 --engine postgres', 'use --nodes-per-region 3'],
     ['--reset --cache redis', 'only PostgreSQL has a cache'],
     ['--reset --engine lmdb', 'expected leveldb or postgres'],
     ['--reset --cache memcached', 'expected redis or off'],
     ['--reset --engine postgres --cache redis', 'apt install redis-server'],
     ['--reset --regions us-est', "did you mean 'us-east'"],
   ])('and rejects %s', (flags, why) => expectRejection(flags, why));
+
+  it('and names the number of its zones', async () => {
+    resetDemo(dataDir);
+    afterDemo({ nodesPerRegion: 3 });
+    await expectRejection('--zones 2', 'holds data for --zones 3');
+    await expectRejection('--zones 3', 'use --regions us-east,eu-west');
+  });
 
   it('and takes the engine from the directory, if none is named', async () => {
     resetDemo(dataDir);

@@ -173,10 +173,11 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
       `holds data of the engine ${oldEngine}; use --engine ${oldEngine}, or another --data-dir`,
     );
   const oldCount = initialNodesOf(first).length;
+  const flag = settings.hasZones && (oldCount === 2 || oldCount === 3) ? '--zones' : '--nodes-per-region';
   if (oldCount !== nodesPerRegion)
     throw new SettingError(
       dataDir,
-      `holds data for --nodes-per-region ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
+      `holds data for ${flag} ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
     );
   const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);

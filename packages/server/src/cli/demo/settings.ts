@@ -8,6 +8,8 @@ export interface DemoSettings {
   readonly basePort: number;
   /** Excludes nodes added by `demo add-node`. With PostgreSQL, these initial nodes share the region's database. */
   readonly nodesPerRegion: number;
+  /** Whether `--zones` gave the number of nodes. */
+  readonly hasZones?: boolean;
   /** An absolute path to an existing directory. */
   readonly dataDir: string;
   readonly engine: Engine;

@@ -41,6 +41,13 @@ it('says where the further nodes of each region are', () => {
   expect(welcomeOf([2, 1])).toContain('Further nodes: r0-1 on port 7003\n');
 });
 
+it('lists the nodes of a single region in zones, and says how to crash one', () => {
+  const welcome = welcomeOf([3], { zone: 'a' });
+  expect(welcome).toMatch(/NODE +ZONE +URL\n(?:● r0-\d +a +http:\/\/h:700\d\n){3}/);
+  expect(welcome).toMatch(/write in r0-0, read in r0-2:.*curl http:\/\/h:7003.*kill -9 \$\(cat demo\/r0-2.pid\)/s);
+  expect(welcomeOf([3, 3], { zone: 'a' })).toContain('REGION');
+});
+
 it('mentions the database and the cache only if there are any', () => {
   expect(welcomeOf([1])).not.toContain('PostgreSQL');
   expect(welcomeOf([1], { store: 'postgres://db:1/a', cache: 'redis://c:2' })).toMatch(/PostgreSQL: c:2.*-h db -p 1/s);

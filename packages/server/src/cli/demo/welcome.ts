@@ -12,11 +12,12 @@ import { SUPERUSER } from '../postgres/postgres-server.ts';
 import type { Credentials, DemoSecurity } from './demo-security.ts';
 import { nodesOf } from './nodes.ts';
 import { PASSWORD_FILE } from './region-database.ts';
+import { RESTART_DELAY_MS } from './supervised-process.ts';
 
 interface DemoFeatures {
   readonly hasWan: boolean;
   readonly hasConsole: boolean;
-  /** The address at which each region accepts Redis clients. */
+  /** The address at which each node accepts Redis clients, in the order of `nodesOf`. */
   readonly redis: readonly string[];
   /** Whether `add-node` needs `--data-dir` to find this demo. */
   readonly hasOwnDataDir?: boolean;
@@ -37,7 +38,12 @@ export function welcomeLines(
     : insecureSteps(file, hasWan, command);
   const dataDir = hasOwnDataDir ? ` --data-dir ${pathFrom(directory, dirname(file.path))}` : '';
   const lines = suggestionLines(
-    [...steps, ['add a node', `${command} demo add-node${dataDir}`], ...databaseSteps(file, directory)],
+    [
+      ...steps,
+      ...crashSteps(file, directory),
+      ['add a node', `${command} demo add-node${dataDir}`],
+      ...databaseSteps(file, directory),
+    ],
     style,
   );
   const tokens = credentials
@@ -47,11 +53,13 @@ export function welcomeLines(
   return [
     '',
     ...(hasConsole ? [`See it in a browser: ${style('cyan', page)}`, ''] : []),
-    ...regionLines(file, protection, hasWan, style),
-    ...additionalNodeLines(file),
-    ...(redis.length > 0
-      ? ['', `Redis addresses, one per region: ${style('cyan', redis.slice(0, file.regions.length).join(' '))}`]
-      : []),
+    ...(isRegionInZones(file)
+      ? zoneLines(file, protection, redis, style)
+      : [
+          ...regionLines(file, protection, hasWan, style),
+          ...additionalNodeLines(file),
+          ...redisLines(file, redis, style),
+        ]),
     ...cacheLines(file, style),
     ...tokens,
     '',
@@ -88,6 +96,47 @@ function additionalNodeLines(file: ClusterFile): readonly string[] {
     '',
     `Further nodes: ${additionalNodes.map(({ name, http }) => `${name} on port ${http.split(':').at(-1)}`).join(', ')}`,
   ];
+}
+
+function redisLines(file: ClusterFile, redis: readonly string[], style: Style): readonly string[] {
+  const nodes = nodesOf(file);
+  const addresses = file.regions.flatMap(
+    ({ nodes: [first] }) => redis[nodes.findIndex(({ name }) => name === first?.name)] ?? [],
+  );
+  return addresses.length > 0 ? ['', `Redis addresses, one per region: ${style('cyan', addresses.join(' '))}`] : [];
+}
+
+/** Such a demo shows its nodes where others show their regions. */
+function isRegionInZones({ regions }: ClusterFile): boolean {
+  return regions.length === 1 && regions[0]?.nodes[0]?.zone !== undefined;
+}
+
+function zoneLines(file: ClusterFile, { urlOf }: DemoSecurity, redis: readonly string[], style: Style): string[] {
+  const titles = ['  NODE', 'ZONE', 'URL', ...(redis.length > 0 ? ['REDIS'] : [])];
+  const rows = nodesOf(file).map(({ name, zone = '', http }, at) => [
+    `${style('green', '●')} ${style('bold', name)}`,
+    zone,
+    ...[urlOf(http), ...redis.slice(at, at + 1)].map((address) => style('cyan', address)),
+  ]);
+  return table(
+    titles.map((title) => ({ title })),
+    rows,
+    style,
+  );
+}
+
+function crashSteps(file: ClusterFile, directory: string): readonly Suggestion[] {
+  if (!isRegionInZones(file)) return [];
+  const pidFile = pathFrom(directory, join(dirname(file.path), `${nodesOf(file).at(-1)?.name}.pid`));
+  return [[`crash a node, which restarts after ${RESTART_DELAY_MS / 1_000} s`, `kill -9 $(cat ${pidFile})`]];
+}
+
+/** Where the suggestions write and read: in the first and the last region, or at such nodes of a region in zones. */
+function endsOf(file: ClusterFile): readonly { readonly name: string; readonly http: string }[] {
+  const places = isRegionInZones(file)
+    ? nodesOf(file)
+    : file.regions.map(({ name, nodes }) => ({ name, http: nodes[0]?.http ?? '' }));
+  return [...places.slice(0, 1), ...places.slice(-1)];
 }
 
 function cacheLines(file: ClusterFile, style: Style): readonly string[] {
@@ -135,10 +184,9 @@ export type Suggestion = readonly [what: string, command: string];
 
 /** The commands to try in a demo without TLS and access control. */
 function insecureSteps(file: ClusterFile, hasWan: boolean, command: string): readonly Suggestion[] {
-  const [first, second] = file.regions;
-  const firstUrl = `http://${first?.nodes[0]?.http}`;
-  const last = file.regions.at(-1);
-  const lastUrl = `http://${last?.nodes[0]?.http}`;
+  const [first, last] = endsOf(file);
+  const second = file.regions[1];
+  const [firstUrl, lastUrl] = [`http://${first?.http}`, `http://${last?.http}`];
   const endpoint = firstUrl === 'http://127.0.0.1:8001' ? '' : ` --endpoint ${firstUrl}`;
   const steps: Suggestion[] = [
     [
@@ -147,7 +195,7 @@ function insecureSteps(file: ClusterFile, hasWan: boolean, command: string): rea
       `curl -X PUT -H 'Content-Type: application/json' -d '{"value":"world"}' ${firstUrl}/kv/hello`,
     ],
     ['', `curl ${lastUrl}/kv/hello`],
-    ['watch the status of the regions', `${command} status --watch${endpoint}`],
+    [`watch the status of the ${isRegionInZones(file) ? 'nodes' : 'regions'}`, `${command} status --watch${endpoint}`],
   ];
   if (hasWan && second)
     steps.push(
@@ -174,13 +222,12 @@ function secureSteps(
   const [ca, adminFile, readerFile] = [caFile, admin.file, reader.file].map((path) =>
     quoteForShell(relative(directory, path)),
   );
-  const [firstUrl, lastUrl] = [file.regions.at(0), file.regions.at(-1)].map((region) =>
-    urlOf(region?.nodes[0]?.http ?? ''),
-  );
+  const [first, last] = endsOf(file);
+  const [firstUrl, lastUrl] = [urlOf(first?.http ?? ''), urlOf(last?.http ?? '')];
   return [
     ['let the command line trust the nodes, and be the administrator', `export MERIDIAN_ENDPOINT=${firstUrl}`],
     ['', `export MERIDIAN_CA_FILE=${ca} MERIDIAN_TOKEN_FILE=${adminFile}`],
-    [`write in ${file.regions.at(0)?.name}, read in ${file.regions.at(-1)?.name}`, `${command} put hello world`],
+    [`write in ${first?.name}, read in ${last?.name}`, `${command} put hello world`],
     ['', `${command} get hello --endpoint ${lastUrl}`],
     ['see a rejection, because the reader may not write', `${command} put hello moon --token-file ${readerFile}`],
     ['read with curl', `curl --cacert ${ca} -H "Authorization: Bearer $(cat ${readerFile})" ${firstUrl}/kv/hello`],

@@ -334,6 +334,12 @@ describe('wan', () => {
     ]);
   });
 
+  it('rejects a split of the only region', async () => {
+    reportRegions(usEast());
+    const err = 'meridian: A split needs two regions, and the cluster has only us-east.\n';
+    expect(await meridian('wan', 'split', 'us-east')).toEqual({ code: 2, out: '', err });
+  });
+
   it('rejects an unknown region, and suggests a known one', async () => {
     expect(await meridian('wan', 'split', 'us-est', 'mars')).toEqual({
       code: 2,

@@ -45,6 +45,8 @@ export async function split(
     (end) => [one, end] as const,
   );
   checkLink(one, other, regions);
+  if (links.length === 0)
+    throw new CommandFailure(EXIT.usage, `A split needs two regions, and the cluster has only ${one}.`);
   const successText = links.map(([from, to]) => `${from} ╳ ${to}`).join(', ');
   await applyToAllNodes(nodes, { split: links }, successText, flags, dependencies);
 }
