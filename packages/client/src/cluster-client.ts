@@ -3,7 +3,7 @@
 //   response. Among the `fields`, `waitMs` extends the timeout, and `repeated: 'same'` marks the request as idempotent,
 //   so that it may be retried on another node.
 
-import { MeridianRequestError, notMeridianError, problemOf } from './api/errors.ts';
+import { MeridianRequestError, notMeridianError } from './api/errors.ts';
 import type { RequestOptions, WriteOptions } from './api/options.ts';
 import type * as Api from './api/types.ts';
 import { ttlOf } from './arguments/envelopes.ts';
@@ -146,16 +146,10 @@ export class ClusterClient {
     options?: { readonly purge?: boolean; readonly id?: string },
   ): Promise<{ readonly restorableUntil: string | null }> {
     const { purge, id } = validateOptions('dropNamespace', options, ['purge', 'id']);
-    const send = (confirm: string | undefined) =>
-      this.#requests.connection.send({
-        method: 'DELETE',
-        path: namespacePath(name),
-        query: { confirm, purge: purge ? 'true' : undefined, id },
-      });
-    const first = await send(name);
-    // A node of 0.11.0 rejects `confirm`.
-    const isOfOldNode = first.status === 400 && problemOf(first).figures.parameter === 'confirm';
-    const response = ensureSuccess(isOfOldNode ? await send(undefined) : first);
+    const query = { confirm: name, purge: purge ? 'true' : undefined, id };
+    const response = ensureSuccess(
+      await this.#requests.connection.send({ method: 'DELETE', path: namespacePath(name), query }),
+    );
     if (response.status !== 204) throw notMeridianError(this.#requests.connection.endpoint, response.status);
     return { restorableUntil: response.headers.get('meridian-restorable-until') };
   }
@@ -560,17 +554,15 @@ export class ClusterClient {
   /**
    * Creates a hidden namespace to be filled with `restoreRecords`, and returns its id.
    * `restoreNamespace` with `replace` then swaps it in for the live namespace.
-   * Three settings describe the namespace in the backup:
+   * Two settings describe the namespace in the backup:
    * - `formerGeneration`: its generation, which rises each time that its name is reused. The restore raises it.
    * - `formerVersionBase`: the version at which its keys started. New versions start far above it.
-   * - `formerIds`: the ids of the namespaces that it was restored from, followed by its own id.
    */
   async prepareRestore(
     name: string,
     settings: Api.NamespaceSettings & {
       readonly formerGeneration?: number;
       readonly formerVersionBase?: number;
-      readonly formerIds?: readonly string[];
     } = {},
   ): Promise<string> {
     const response = await this.#requests.ask(

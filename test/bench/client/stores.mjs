@@ -4,12 +4,10 @@ const CONNECT = {
   meridian: ({ MeridianClient }, options) => {
     const client = new MeridianClient(options);
     const cookies = [];
-    // The client of 0.11.0, which lacks `withNamespace`, merges fields by default, and rejects the option.
-    const byFields = client.withNamespace ? { merge: 'fields' } : undefined;
     return {
       get: (key) => client.get(key).then((entry) => entry?.value),
       put: (key, value) => client.put(key, value),
-      update: (key, change) => client.update(key, change, byFields),
+      update: (key, change) => client.update(key, change, { merge: 'fields' }),
       list: (prefix, start, pageSize) => client.listPage({ prefix, start, pageSize }).then(({ items }) => items),
       async watch(prefix) {
         for await (const { type } of client.watch(prefix)) if (type === 'ready') return;

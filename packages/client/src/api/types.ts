@@ -397,7 +397,6 @@ export interface WantedLayout {
   }[];
   /**
    * Which stores vote on the metadata. `balanced` leaves each of three or more regions fewer than half of the votes.
-   * Nodes before 0.11.0 ignore it, and return plans without `voters`.
    */
   readonly voting?: 'all' | 'balanced';
 }

@@ -74,8 +74,8 @@ export function isOfEventualNamespace({ etag = '""', version }: AnswerHead): boo
 }
 
 /**
- * What the namespace of a read does with concurrent values, if it is known to be eventual. A node of 0.11.0 shows only
- * the mode, and a proxy may remove all three headers.
+ * What the namespace of a read does with concurrent values, if it is known to be eventual. A node shows only the mode
+ * for a key that has a value and may have siblings, and a proxy may remove all three headers.
  */
 export function conflictSettingOf({ headers }: HttpResponse, head: AnswerHead): string | undefined {
   const isEventual = isOfEventualNamespace(head) || headers.get('meridian-batching')?.startsWith('1');

@@ -43,7 +43,7 @@ const Plan = model('LayoutPlan', {
       after: Type.Array(Type.String()),
       balanced: Type.Array(Type.String(), { description: 'The voters with `"voting": "balanced"`.' }),
     },
-    { description: 'The stores that vote on the metadata, before and after the change. Since 0.11.0.' },
+    { description: 'The stores that vote on the metadata, before and after the change.' },
   ),
   moves: Type.Array(
     model('PlannedMove', { from: Replica, to: Replica, partitions: Type.Integer(), ...DataSizeFields }),

@@ -109,9 +109,6 @@ const PrepareBody = strictModel('BackedUpNamespace', {
       description: 'The starting version of the namespace in the backup. New versions start far above it.',
     }),
   ),
-  formerIds: Type.Optional(
-    Type.Array(Type.String(), { description: 'Sent by the command line of 0.11.0. Has no effect.' }),
-  ),
 });
 
 const tags = ['Administration'];
@@ -139,7 +136,7 @@ export function restoreRoutes(app: App, http: HttpContext): void {
       ]),
     },
     respond: async (service, options, request) => {
-      const { formerGeneration = 0, formerVersionBase, formerIds: _, ...settings } = request.body;
+      const { formerGeneration = 0, formerVersionBase, ...settings } = request.body;
       const name = namespaceFromPath(request);
       const inBackup = { generation: formerGeneration, versionBase: formerVersionBase };
       const id = await service.backupRestore.prepare(name, fromApi(settings), inBackup, options);

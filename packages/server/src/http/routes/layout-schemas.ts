@@ -105,7 +105,7 @@ export const RequestedLayout = model(
         description:
           'Which stores vote on the metadata. `balanced` leaves each of three or more regions fewer than half of the ' +
           'votes. That is the default if it is in effect already, or if the stores change and it tolerates as many ' +
-          'failed ones. Since 0.11.0.',
+          'failed ones.',
       }),
     ),
     voters: Type.Optional(Type.Array(Type.String(), { description: 'If present, these must be the current voters.' })),

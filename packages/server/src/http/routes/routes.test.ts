@@ -101,7 +101,7 @@ it.each<Asked & { readonly call: `${keyof Service}.${string}`; readonly with: re
   { request: 'POST /admin/backups', body: PLACE, call: 'backups.start', with: [PLACE] },
   {
     request: 'POST /admin/restore/shop',
-    body: { ...SETTINGS, formerVersionBase: 7, formerIds: ['shop.1'] },
+    body: { ...SETTINGS, formerVersionBase: 7 },
     call: 'backupRestore.prepare',
     with: ['shop', SETTINGS, { generation: 0, versionBase: 7 }],
   },

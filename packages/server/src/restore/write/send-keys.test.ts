@@ -11,7 +11,7 @@ async function send(keys: readonly BackupKey[]) {
   const chunks: (readonly object[])[] = [];
   const write = async (records: readonly object[]) => {
     chunks.push(records);
-    return { written: 1, kept: 2, expired: 3, postponed: 4 };
+    return { written: 1, kept: 2, expired: 3, postponed: 4, keptKeys: [`of chunk ${chunks.length}`] };
   };
   return { chunks, counts: await sendKeys(Readable.from(keys), write, () => {}) };
 }
@@ -23,7 +23,7 @@ it.each([
   const values = [sibling(dot('us.a', 1), 1, { body: new Uint8Array(bytes) })];
   const { chunks, counts } = await send(Array.from({ length }, (_none, at) => ({ key: `${at}`, values })));
   expect(chunks.map((chunk) => chunk.length)).toEqual(sizes);
-  const keptKeys = Array.from({ length }, (_none, at) => `${at}`);
+  const keptKeys = ['of chunk 1', 'of chunk 2'];
   expect(counts).toEqual({ written: 2, kept: 4, expired: 6, postponed: 8, keptKeys });
 });
 

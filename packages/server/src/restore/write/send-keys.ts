@@ -29,8 +29,7 @@ export async function sendKeys(
     async send(records) {
       for (const counts of await sendSplittingIfTooLarge(records, async (part) => [await write(part)])) {
         postponed += counts.postponed ?? 0;
-        // A node of 0.11.0 does not name them.
-        if (counts.kept > 0) keptKeys.push(...(counts.keptKeys ?? records.map(({ key }) => key)));
+        keptKeys.push(...(counts.keptKeys ?? []));
         sum.written += counts.written;
         sum.kept += counts.kept;
         sum.expired += counts.expired;

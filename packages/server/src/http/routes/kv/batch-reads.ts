@@ -27,7 +27,7 @@ type ResultIfFits = KeyReadResult | undefined;
  */
 export class BatchReads {
   readonly #bytesMax: number;
-  #checkMemoryBudget: (bytes: number) => void;
+  readonly #checkMemoryBudget: (bytes: number) => void;
   /** Reads from the local store are synchronous, so the queue yields to other requests between them. */
   readonly #queue = new WorkQueue();
   /** The size of the values that were accepted for the response. */
@@ -96,13 +96,6 @@ export class BatchReads {
     if (measuredResult instanceof Promise) return measuredResult.finally(end);
     end();
     return measuredResult;
-  }
-
-  /** Called if the response does not wait for all reads. No further read starts or reserves memory. */
-  close(): void {
-    this.#isFull = true;
-    this.#checkMemoryBudget = () => undefined;
-    this.#wakeWaitingReads();
   }
 
   /** Adds a value's size to the response, or returns `false` if it does not fit. Also adapts the concurrency limit. */

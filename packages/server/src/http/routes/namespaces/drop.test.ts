@@ -20,7 +20,7 @@ it.each(['', '?purge=true', '?confirm=', '?confirm=true', '?confirm=default'])(
     await createShop();
     const problem = (await drop(query)).json();
     expect(problem).toMatchObject({ status: 400, code: 'INVALID_PARAMETER', needs: 'confirm' });
-    // The client would take that for the rejection of an older node, and repeat the call without `confirm`.
+    // The client of 0.12.0 would take that for the rejection of an older node, and repeat the call without `confirm`.
     expect(problem.parameter).not.toBe('confirm');
     expect(await readOrder()).toMatchObject({ value: 'lamp' });
   },
