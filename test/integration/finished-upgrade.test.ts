@@ -17,10 +17,10 @@ beforeAll(async () => {
 afterAll(() => server?.remove());
 
 describe.each([
-  ['an embedded store', 'written by another version (format 12)', (): string => NODE],
+  ['an embedded store', 'written by another version (format 13)', (): string => NODE],
   [
     'a store on PostgreSQL',
-    'made by a newer version (0011_protocol_19)',
+    'made by a newer version (0012_protocol_20)',
     async (): Promise<NodeStore> => ({ name: NODE, store: server.url(await server.newDatabase()) }),
   ],
 ] as const)(`${NEWEST} rejects %s in one line`, (_what, line, place) => {

@@ -6,8 +6,8 @@ import { MeridianClient } from '@meridian/client';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { clientProgram } from '../released/0.11.0/client-program.ts';
-import { HTTP_PROGRAM } from '../released/0.11.0/http-program.ts';
+import { clientProgram } from '../released/0.12.0/client-program.ts';
+import { HTTP_PROGRAM } from '../released/0.12.0/http-program.ts';
 import { expectStepsToWork, type Pin } from '../released/breaks.ts';
 import { releasedClient } from '../released/program.ts';
 import { playRedisSession } from '../released/redis-session.ts';
@@ -29,6 +29,7 @@ const IMPORTED_FILES = [
   'utf-32.csv',
   'footnotes.csv',
   'cloudflare.json',
+  'dynamodb.ndjson',
 ];
 
 beforeEach(async () => {

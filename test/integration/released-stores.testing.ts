@@ -7,6 +7,7 @@ import { goOnFromHomes } from '../released/0.8.0/going-on.ts';
 import { goOnFromWriteIds } from '../released/0.9.0/going-on.ts';
 import { goOnFromRefill } from '../released/0.10.0/going-on.ts';
 import { goOnFromMending } from '../released/0.11.0/going-on.ts';
+import { goOnFromResidency } from '../released/0.12.0/going-on.ts';
 import { expectOnlyListedBreaks } from '../released/breaks.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
@@ -60,6 +61,7 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         if (release === '0.9.0') await goOnFromWriteIds(clients, tokens as NullFieldTokens);
         if (release === '0.10.0') await goOnFromRefill(clients, tokens as NullFieldTokens);
         if (release === '0.11.0') await goOnFromMending(clients, tokens as NullFieldTokens);
+        if (release === '0.12.0') await goOnFromResidency(clients, tokens as NullFieldTokens);
         if (ports[0]) await playRedisSession(ports[0], releasedText(release, 'redis-changes.txt'));
         const metrics = await (await fetch(`${url}/metrics`)).text();
         const running = engine === 'postgres' ? engine : 'leveldb';

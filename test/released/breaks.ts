@@ -25,91 +25,30 @@ interface Break {
 
 /** What the last release documented, and no longer works by intention. */
 export const BREAKS: readonly Break[] = [
+  ...['/kv/batch', '/namespaces/{ns}/kv/batch'].map(
+    (path): Break => ({
+      pin: 'HTTP API',
+      difference: `POST ${path}: the body (application/json) no longer has the field "automatic"`,
+      changelog: 'the field `automatic`',
+    }),
+  ),
   {
     pin: 'HTTP API',
-    difference: 'GET /admin/machine: the answer 200 no longer has the field "emptyNodesWait"',
-    changelog: '`GET /admin/machine` no longer reports it',
+    difference: 'POST /admin/restore/{ns}: the body (application/json) no longer has the field "formerIds"',
+    changelog: 'reject `formerIds`',
   },
-  {
-    pin: 'HTTP program',
-    difference: 'overwrites a merge in its region with a put that has `refuse`',
-    changelog: 'gets `412` after a merge in its region',
-  },
-  {
-    pin: 'HTTP program',
-    difference: 'sends an automatic batch where the node offers it, as the client does',
-    changelog: '`Meridian-Batching` is now a list',
-  },
-  {
-    pin: 'HTTP program',
-    difference: 'drops a namespace',
-    changelog: '?confirm=',
-  },
-  {
-    pin: 'HTTP program',
-    difference: 'restores a dropped namespace',
-    changelog: '?confirm=',
-  },
-  {
-    pin: 'HTTP program',
-    difference: 'is told of a misspelt header',
-    changelog: 'Meridian-*',
-  },
-  {
-    pin: 'client program',
-    difference: 'updates a value',
-    changelog: "merge: 'fields'",
-  },
-  {
-    pin: 'client program',
-    difference: 'updates whole values by default, and sets one field to null',
-    changelog: "merge: 'fields'",
-  },
-  {
-    pin: 'client program',
-    difference: 'updates only a key that exists',
-    changelog: "merge: 'fields'",
-  },
-  {
-    pin: "client program with the release's client",
-    difference: 'drops a namespace',
-    changelog: '?confirm=',
-  },
-  {
-    pin: "client program with the release's client",
-    difference: 'limits, drops and restores a namespace',
-    changelog: '?confirm=',
-  },
-  {
-    pin: "client program with the release's client",
-    difference: 'sees that a namespace was created anew',
-    changelog: '?confirm=',
-  },
-  {
-    pin: 'shell session',
-    difference: 'meridian import repeated.csv --prefix repeated:',
-    changelog: '`--last-wins`',
-  },
-  {
-    pin: 'shell session',
-    difference: 'meridian import utf-32.csv --prefix wide:',
-    changelog: '`--encoding utf-32`',
-  },
-  {
-    pin: 'shell session',
-    difference: 'meridian get source:a',
-    changelog: 'a column that has nothing else',
-  },
-  {
-    pin: 'shell session',
-    difference: 'meridian get worker:page',
-    changelog: 'Cloudflare KV values are stored as text',
-  },
-  {
-    pin: 'command line',
-    difference: 'meridian backup get --namespace: is not set where it is left out, before "default"',
-    changelog: 'now follow `MERIDIAN_NAMESPACE`',
-  },
+  ...[
+    'POST /admin/rebalance: the body (application/json).layout.regions[].nodes[].http',
+    'POST /admin/rebalance: the body (application/json).layout.regions[].nodes[].peer',
+    'PUT /admin/layout: the body (application/json).regions[].nodes[].http',
+    'PUT /admin/layout: the body (application/json).regions[].nodes[].peer',
+  ].map(
+    (field): Break => ({
+      pin: 'HTTP API',
+      difference: `${field} has a maxLength of 260, before 300`,
+      changelog: 'at most 260 characters',
+    }),
+  ),
 ];
 
 export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;

@@ -7,6 +7,7 @@ import manifest from '../../package.json' with { type: 'json' };
 /** The Meridian package publishes builds of these sources. The tests of the package run the builds. */
 const SOURCES: Readonly<Record<string, string>> = {
   'meridian/client': '@meridian/client',
+  'meridian/client/exact-json': '@meridian/client/exact-json',
   'meridian/testing': '@meridian/server/testing/index',
 };
 

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { createRequire, findPackageJSON } from 'node:module';
+import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type MeridianClient, MeridianRequestError, MeridianUnreachableError } from '@meridian/client';
@@ -10,14 +10,8 @@ import { releasedPath } from './releases.ts';
 
 /** Below `node_modules`, so that the program finds the libraries that are installed here. */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url));
-const SERVER = import.meta.resolve('@meridian/server/main');
 /** The program looks for the interpreter of scripts beside itself. */
-const LUA = dirname(createRequire(SERVER).resolve('lua-redis-wasm'));
-/** The libraries of the program that have another name here, because they were renamed, or it needs an earlier version. */
-const RENAMED: Readonly<Record<string, string>> = {
-  'prom-client': '@prometheus-io/client',
-  'age-encryption': 'released-age-encryption',
-};
+const LUA = dirname(createRequire(import.meta.resolve('@meridian/server/main')).resolve('lua-redis-wasm'));
 /** Runs the program as `bin/meridian` does. */
 const LAUNCHER = `#!/bin/sh
 here=\${0%/*}
@@ -27,11 +21,7 @@ exec "$here/../../../.bin/node" --max-semi-space-size=32 "$here/dist/main.js" "$
 /** Returns the path of the command line of a release, ready to run. It is unpacked once, and kept for later runs. */
 export async function releasedProgram(release: string): Promise<string> {
   const archive = await readFile(releasedPath(release, 'program.tar.gz'));
-  const hash = createHash('sha256')
-    .update(archive)
-    .update(JSON.stringify([LAUNCHER, RENAMED]))
-    .digest('hex')
-    .slice(0, 12);
+  const hash = createHash('sha256').update(archive).update(LAUNCHER).digest('hex').slice(0, 12);
   const directory = join(CACHE, `${release}-${hash}`);
   if (!existsSync(directory)) {
     await mkdir(CACHE, { recursive: true });
@@ -39,9 +29,6 @@ export async function releasedProgram(release: string): Promise<string> {
     execFileSync('tar', ['-xz', '-C', partial], { input: archive });
     await writeFile(join(partial, 'meridian'), LAUNCHER, { mode: 0o755 });
     await symlink(LUA, join(partial, 'dist/lua'));
-    await mkdir(join(partial, 'node_modules'));
-    for (const [earlier, name] of Object.entries(RENAMED))
-      await symlink(dirname(findPackageJSON(name, SERVER) as string), join(partial, 'node_modules', earlier));
     await rename(partial, directory).catch(async (error: unknown) => {
       await rm(partial, { recursive: true, force: true });
       // Another process may have unpacked the same program first.

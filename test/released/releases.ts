@@ -14,6 +14,7 @@ export const COMMITS = {
   '0.9.0': 'c3d4c06c',
   '0.10.0': '777cd4b08',
   '0.11.0': '2d3f318f9',
+  '0.12.0': '685c1b8e7',
 } as const;
 
 export type Release = keyof typeof COMMITS;
@@ -21,7 +22,7 @@ export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
 
 /** The only release whose programs must keep working, and whose nodes and client talk to today's. */
-export const NEWEST = '0.11.0';
+export const NEWEST = '0.12.0';
 
 /** Of these, only the stored data is kept. */
 export const OLDER_RELEASES = RELEASES.filter((release) => release !== NEWEST);

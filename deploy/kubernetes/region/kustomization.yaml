@@ -4,4 +4,4 @@ resources: [nodes.yaml]
 images:
   - name: meridian
     newName: registry.example/meridian
-    newTag: 0.12.0
+    newTag: 0.13.0

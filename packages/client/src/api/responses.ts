@@ -518,7 +518,7 @@ export interface LayoutPlan {
   readonly measuredAt: string;
   /** The stores that have lost rows, if any. A change that relies on one of them waits for its refill. */
   readonly incompleteStores?: readonly string[];
-  /** The stores that vote on the metadata, before and after the change. Since 0.11.0. */
+  /** The stores that vote on the metadata, before and after the change. */
   readonly voters: {
     readonly before: readonly string[];
     readonly after: readonly string[];
@@ -731,7 +731,7 @@ export interface BackupStatus {
     /** Where the target is. */
     readonly region?: string;
     /** Namespaces that the target does not receive, because of where it is. */
-    readonly omitted?: readonly string[];
+    readonly omitted: readonly string[];
   }[];
 }
 

@@ -20,6 +20,7 @@ REQUEST_TIMEOUT: { status: 408, retry: retry }
 KEY_EXISTS: { status: 409, retry: fix }
 CONDITION_NEEDS_STRONG_NAMESPACE: { status: 409, retry: fix }
 NAMESPACE_CONFLICT: { status: 409, retry: fix }
+OUTSIDE_RESIDENCY: { status: 409, retry: fix }
 ACCESS_CONFLICT: { status: 409, retry: fix }
 LAYOUT_CONFLICT: { status: 409, retry: fix }
 WRONG_TYPE: { status: 409, retry: fix }

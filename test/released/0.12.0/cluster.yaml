@@ -80,7 +80,7 @@ backup:
   places: ["file:///backups", "s3://backups/shop"]
   targets:
     - { name: near, url: "file:///backups", keep: 12h, every: 30s, bytesPerSecond: 1000000 }
-    - { name: plain, url: /backups/plain, keep: 90m }
+    - { name: plain, url: /backups/plain, keep: 1.5h, region: us-east }
     - name: far
       url: s3://backups/shop
       endpoint: https://storage.example

@@ -314,7 +314,9 @@ export const clientProgram = (MeridianClient: typeof Client): Readonly<Record<st
 
   'updates a value': async (endpoint) => {
     const client = new MeridianClient({ endpoint });
-    const updated: Updated<Cart> = await client.update<Cart>('barrow', (cart) => ({ items: (cart?.items ?? 0) + 1 }));
+    const updated: Updated<Cart> = await client.update<Cart>('barrow', (cart) => ({ items: (cart?.items ?? 0) + 1 }), {
+      merge: 'fields',
+    });
     expect(updated.value).toEqual({ items: 1 });
   },
 
@@ -488,12 +490,15 @@ export const clientProgram = (MeridianClient: typeof Client): Readonly<Record<st
     const client = new MeridianClient({ endpoint, whole: true });
     await client.put('address', { street: 'Old Road', floor: 2 });
     await client.update<object>('address', (address) => ({ ...address, street: 'New Road' }));
-    await client.update<object>('address', (address) => ({ ...address, floor: null }), { whole: false });
+    await client.update<object>('address', (address) => ({ ...address, floor: null }), { merge: 'fields' });
     expect((await client.get('address'))?.value).toEqual({ street: 'New Road', floor: null });
   },
 
   'updates only a key that exists': async (endpoint) => {
-    const refused = new MeridianClient({ endpoint }).update('never-written', () => 1, { create: false });
+    const refused = new MeridianClient({ endpoint }).update('never-written', () => ({}), {
+      merge: 'fields',
+      create: false,
+    });
     await expect(refused).rejects.toMatchObject({ code: 'KEY_NOT_FOUND' });
   },
 
@@ -595,6 +600,35 @@ export const clientProgram = (MeridianClient: typeof Client): Readonly<Record<st
     const disputes: readonly Dispute[] = await client.disputes();
     const { samples }: DropPreview = await client.previewDropRestored('eu-1');
     expect([disputes, samples]).toEqual([[], expect.any(Array)]);
+  },
+
+  'reads several keys through a client for another namespace': async (endpoint) => {
+    const shared = new MeridianClient({ endpoint, merge: 'fields' });
+    await shared.createNamespace('residents', { residency: ['us-east'] });
+    const client: Client = shared.withNamespace('residents');
+    await client.update<Cart>('a', () => ({ items: 1 }));
+    const entries = await client.getMany<Cart>(['a', 'b']);
+    expect(entries.map((entry) => entry?.value)).toEqual([{ items: 1 }, undefined]);
+  },
+
+  'merges siblings in an update': async (endpoint) => {
+    const client = new MeridianClient({ endpoint });
+    for (const value of [3, 5]) await client.put('highest', value, { context: '' });
+    const unmerged = client.update<number>('highest', (value = 0) => value + 1, { whole: true });
+    await expect(unmerged).rejects.toMatchObject({ code: 'UNRESOLVED_CONFLICT' });
+    await client.update<number>('highest', (value = 0) => value + 1, { merge: (values) => Math.max(...values) });
+    expect(await client.get('highest')).toMatchObject({ value: 6, conflict: false });
+  },
+
+  'learns which operation of a batch failed': async (endpoint) => {
+    const operations: BatchOperation[] = [
+      { op: 'put', key: 'no-counter', value: 'text' },
+      { op: 'increment', key: 'no-counter' },
+    ];
+    await expect(new MeridianClient({ endpoint }).batch(operations)).rejects.toMatchObject({
+      code: 'BATCH_FAILED',
+      results: [{ status: 201 }, { code: 'WRONG_TYPE' }],
+    });
   },
 
   'refills a store, which keeps its keys': async (endpoint) => {

@@ -149,7 +149,8 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
   },
 
   'drops a namespace': async (url) => {
-    expect((await send('DELETE', `${url}/namespaces/doors`)).status).toBe(204);
+    expect((await send('DELETE', `${url}/namespaces/doors`)).body.code).toBe('INVALID_PARAMETER');
+    expect((await send('DELETE', `${url}/namespaces/doors?confirm=doors`)).status).toBe(204);
     expect((await get(`${url}/namespaces/doors`)).body.code).toBe('NAMESPACE_NOT_FOUND');
   },
 
@@ -272,7 +273,7 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     const drafts = `${url}/namespaces/drafts`;
     await put(drafts, {});
     await put(`${drafts}/kv/letter`, { value: 'Dear' });
-    const dropped = await send('DELETE', drafts);
+    const dropped = await send('DELETE', `${drafts}?confirm=drafts`);
     expect([dropped.status, dropped.headers.get('meridian-restorable-until')]).toEqual([204, TEXT]);
     const { body } = await get(`${url}/namespaces?dropped=true`);
     const restorable = (body.dropped as { name: string; id: string }[]).find(({ name }) => name === 'drafts');
@@ -280,7 +281,7 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     expect(times).toEqual({ name: 'drafts', droppedAt: TEXT, restorableUntil: TEXT });
     expect((await post(`${drafts}/restore`, { id })).body).toMatchObject({ name: 'drafts', mode: 'eventual' });
     expect((await get(`${drafts}/kv/letter`)).body.value).toBe('Dear');
-    expect((await send('DELETE', `${drafts}?purge=true`)).status).toBe(204);
+    expect((await send('DELETE', `${drafts}?confirm=drafts&purge=true`)).status).toBe(204);
     expect((await post(`${drafts}/restore`, {})).body.code).toBe('NAMESPACE_NOT_FOUND');
   },
 
@@ -543,10 +544,9 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     expect((await get(contact)).body.value).toEqual({ name: 'Ada', phone: null });
   },
 
-  'is told of a misspelt header': async (url) => {
-    const { status, headers } = await put(`${url}/kv/misspelt`, { value: 1 }, { 'Meridian-Contxt': '' });
-    expect(status).toBeLessThan(300);
-    expect(headers.get('meridian-warning')).toMatch(/meridian-contxt/i);
+  'has a request with a misspelt header rejected': async (url) => {
+    expect((await put(`${url}/kv/misspelt`, { value: 1 }, { 'Meridian-Contxt': '' })).status).toBe(400);
+    expect((await get(`${url}/kv/misspelt`)).status).toBe(404);
   },
 
   'reads the state of a node': async (url) => {
@@ -614,16 +614,10 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     expect((await get(`${url}/kv/looked-up`)).body.value).toBe(2);
   },
 
-  'sends an automatic batch where the node offers it, as the client does': async (url) => {
-    const written = await put(`${url}/kv/combined`, { value: 1 }, withWriteId('combined.0.1.7'));
-    expect(written.headers.get('meridian-batching')).toBe('1');
-    const batch = { automatic: true, operations: [{ op: 'get', key: 'combined' }] };
-    const { body } = await post(`${url}/kv/batch`, batch);
-    expect(body.results).toMatchObject([
-      { status: 200, value: 1, etag: written.headers.get('etag')?.replaceAll('"', '') },
-    ]);
-    await put(`${url}/namespaces/uncombined`, { mode: 'strong' });
-    expect((await post(`${url}/namespaces/uncombined/kv/batch`, batch)).status).toBe(400);
+  'learns what a node offers in a namespace, as the client does': async (url) => {
+    const { headers } = await get(`${url}/kv/never-written`, withWriteId('0'));
+    expect(headers.get('meridian-batching')?.split(', ')).toEqual(expect.arrayContaining(['1', 'stream']));
+    expect(headers.get('meridian-conflict')).toBe('siblings');
   },
 
   'probes whether a node has its data, and counts its records': async (url) => {
@@ -631,16 +625,34 @@ export const HTTP_PROGRAM: Readonly<Record<string, (url: string) => Promise<void
     expect((await get(`${url}/health/`)).body).toMatchObject({ store: { records: expect.any(Number) } });
   },
 
-  'overwrites a merge in its region with a put that has `refuse`': async (url) => {
+  'has a put with `refuse` rejected after a merge in its region': async (url) => {
     const seat = `${url}/kv/merged-meanwhile`;
     const context = (await put(seat, { value: { holder: 'nobody' } })).body.context as string;
     await patch(seat, { merge: { row: 7 } });
     const headers = { 'Meridian-Context': context, 'Meridian-Overlap': 'refuse' };
-    expect((await put(seat, { value: { holder: 'ada' } }, headers)).status).toBe(200);
+    expect((await put(seat, { value: { holder: 'ada' } }, headers)).status).toBe(412);
   },
 
   'looks for keys that one store has and another lacks': async (url) => {
     expect((await get(`${url}/admin/disputes`)).body).toMatchObject({ disputes: [] });
     expect((await post(`${url}/admin/drop-restored/preview`, { store: 'eu-1' })).body).toMatchObject({ samples: LIST });
+  },
+
+  'keeps a namespace within its residency': async (url) => {
+    const customers = `${url}/namespaces/customers`;
+    const { body } = await put(customers, { residency: ['eu-central'] });
+    expect(body).toMatchObject({ residency: ['eu-central'], placement: { 'eu-central': 1 } });
+    expect(await put(customers, { placement: 'all' })).toMatchObject({
+      status: 409,
+      body: { code: 'OUTSIDE_RESIDENCY' },
+    });
+  },
+
+  'does not revive a deleted key by writing back a read': async (url) => {
+    const key = `${url}/kv/written-back`;
+    await put(key, { value: 1 });
+    const context = (await get(key)).body.context as string;
+    await send('DELETE', key);
+    expect((await put(key, { value: 2 }, { 'Meridian-Context': context })).body.code).toBe('CONDITION_FAILED');
   },
 };

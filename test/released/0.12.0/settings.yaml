@@ -1,6 +1,7 @@
 # What each setting takes, as [text, what it is read as]: as a flag, a MERIDIAN_* variable and in meridian.yaml.
 cluster: { default: cluster.yaml, takes: [[/etc/shop/cluster.yaml, /etc/shop/cluster.yaml]] }
 node: { takes: [[us-1, us-1]] }
+adopt-store: { takes: [[old-shop, old-shop]] }
 wan-lab: { default: false, takes: [["true", true], ["false", false]] }
 value-bytes-max: { default: 8388608, takes: [[1KiB, 1024], ["2000", 2000], [64MiB, 67108864]] }
 request-timeout-ms: { default: 5000, takes: [["10", 10], ["30000", 30000]] }
