@@ -1,7 +1,7 @@
 // Finds the builds of the client that users import.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
+import { mkdtempSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { COMMITS, type Release } from '../../released/releases.ts';
 import { ROOT, type Session } from '../session.ts';
@@ -9,7 +9,7 @@ import { STRONG_NAMESPACE } from '../workload.ts';
 import type { Library } from './application.ts';
 import type { ClientLoad } from './loads.ts';
 
-const SOURCES = ['package.json', 'tsconfig.base.json', 'packages/client', 'packages/core'];
+const SOURCES = ['package.json', 'tsconfig.base.json', 'bin', 'packages/client', 'packages/core'];
 
 /** Gives the library for a load, with these options of the constructor. */
 export type PackagedClient = (options: object, load?: ClientLoad) => Library;
@@ -40,10 +40,8 @@ export function clientOfRelease(session: Session, release: Release): PackagedCli
   const checkout = mkdtempSync(join(session.directory, `client-${release}-`));
   execFileSync('git', ['archive', '--output', `${checkout}.tar`, commit, ...SOURCES], { cwd: ROOT });
   execFileSync('tar', ['-xf', `${checkout}.tar`, '-C', checkout]);
-  const bundleFlags = ['--platform', 'node', '--file', 'packages/client/dist/client/src/index.js'];
-  execFileSync(join(ROOT, 'node_modules/.bin/rolldown'), ['packages/client/src/index.ts', ...bundleFlags], {
-    cwd: checkout,
-  });
+  symlinkSync(join(ROOT, 'node_modules'), join(checkout, 'node_modules'));
+  execFileSync(process.execPath, ['bin/bundle-client.mjs'], { cwd: checkout });
   return clientOfCheckout(checkout);
 }
 

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** How release 0.11.0 locks a file. */
+/** How releases up to 0.11.0 lock a store, which one of their processes may still have open. */
 function lockWithSqlite(path: string): FileLock | undefined {
   const database = new DatabaseSync(path, { timeout: 0 });
   try {
@@ -27,8 +27,8 @@ function lockWithSqlite(path: string): FileLock | undefined {
 describe('a locked file', () => {
   it.each([
     ['this release twice', lockFile, lockFile],
-    ['the previous release, then this one', lockWithSqlite, lockFile],
-    ['this release, then the previous one', lockFile, lockWithSqlite],
+    ['an earlier release, then this one', lockWithSqlite, lockFile],
+    ['this release, then an earlier one', lockFile, lockWithSqlite],
   ])('is had by one at a time: %s', (_, first, second) => {
     const path = join(directory, 'owner.lock');
     const held = first(path);
