@@ -1,5 +1,5 @@
-import type { NodeName } from '@meridian/core/base/ids';
-import { type Message, PING, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
+import type { NodeName, Sequence, StoreId } from '@meridian/core/base/ids';
+import { decodeIfKind, encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import type { Transport, TransportHandler } from '@meridian/server/ports/transport';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
@@ -35,25 +35,29 @@ export const C = 'c' as NodeName;
 /** Records all events and messages of a transport, in order. */
 export class Listener implements TransportHandler {
   readonly events: string[] = [];
-  readonly messages: { readonly from: NodeName; readonly message: Message }[] = [];
+  readonly messages: { readonly from: NodeName; readonly message: WireMessage }[] = [];
   onUp(node: NodeName): void {
     this.events.push(`up ${node}`);
   }
   onDown(node: NodeName): void {
     this.events.push(`down ${node}`);
   }
-  onMessage(from: NodeName, message: Message): void {
+  onMessage(from: NodeName, message: WireMessage): void {
     this.messages.push({ from, message });
   }
 }
 
 /** A message with any content. */
-export function carrying(id: number, body: unknown = null): Message {
-  return [RESPONSE, id, null, body];
+export function carrying(id: number, body: unknown = null): WireMessage {
+  return encodeMessage({ kind: 'response', id, failure: null, result: body });
 }
 
-export function idOf(message: Message): number {
-  return message[RESPONSE_FIELD.id] as number;
+export function idOf(message: WireMessage): number {
+  return decodeIfKind('response', message)?.id as number;
+}
+
+function bodyOf(message: WireMessage): unknown {
+  return decodeIfKind('response', message)?.result;
 }
 
 function filled(length: number, seed: number): Uint8Array {
@@ -148,7 +152,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === lengths.length);
       b.listener.messages.forEach(({ message }, id) => {
         expect(idOf(message)).toBe(id);
-        expect(Buffer.compare(message[RESPONSE_FIELD.result] as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
+        expect(Buffer.compare(bodyOf(message) as Uint8Array, filled(lengths[id] as number, id))).toBe(0);
       });
     });
 
@@ -183,10 +187,17 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       const lists = [[], [[]], [null, true, false], Array.from({ length: 70_000 }, (_, at) => at & 1)];
       const body = [numbers, others, texts, lists];
       expect(a.transport.send(B, carrying(1, body))).toBe(true);
-      expect(a.transport.send(B, [PING, 1, 'a.1' as never, 5 as never, true, [], 7, true])).toBe(true);
+      const other = encodeMessage({
+        kind: 'applied',
+        origin: 'a.1' as StoreId,
+        follower: 'b.1' as StoreId,
+        cursor: 7 as Sequence,
+        claim: 5 as Sequence,
+      });
+      expect(a.transport.send(B, other)).toBe(true);
       await network.until(() => b.listener.messages.length === 2);
       expect(b.listener.messages[0]?.message).toEqual(carrying(1, body));
-      expect(b.listener.messages[1]?.message).toEqual([PING, 1, 'a.1', 5, true, [], 7, true]);
+      expect(b.listener.messages[1]?.message).toEqual(other);
     });
 
     it('delivers a value of 8 MiB', async () => {
@@ -195,7 +206,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       expect(a.transport.send(B, carrying(1, body))).toBe(true);
       expect(a.transport.bufferedBytes(B)).toBeGreaterThanOrEqual(0);
       await network.until(() => b.listener.messages.length === 1);
-      const received = b.listener.messages[0]?.message[RESPONSE_FIELD.result];
+      const received = bodyOf(b.listener.messages[0]!.message);
       expect(received).toBeInstanceOf(Uint8Array);
       expect(Buffer.compare(received as Uint8Array, body)).toBe(0);
       await network.until(() => a.transport.bufferedBytes(B) === 0);
@@ -209,7 +220,7 @@ export function describeTransport(name: string, open: () => Promise<TransportNet
       await network.until(() => b.listener.messages.length === 3_000);
       const kept = b.listener.messages
         .slice(0, 1_000)
-        .map(({ message }) => message[RESPONSE_FIELD.result] as [Uint8Array, Uint8Array]);
+        .map(({ message }) => bodyOf(message) as [Uint8Array, Uint8Array]);
       kept.forEach(([first, second], id) => {
         expect(Buffer.compare(first, filled(id, id))).toBe(0);
         expect(Buffer.compare(second, filled(7, id))).toBe(0);

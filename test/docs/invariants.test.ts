@@ -6,6 +6,6 @@ const page = readFileSync(new URL('../../docs/internals/testing.md', import.meta
 describe('docs/internals/testing.md', () => {
   it('numbers the invariants from 1 on', () => {
     const numbers = [...page.matchAll(/^\| (\d+) \| /gm)].map(([, number]) => Number(number));
-    expect(numbers).toEqual(Array.from({ length: 32 }, (_none, at) => at + 1));
+    expect(numbers).toEqual(Array.from({ length: 33 }, (_none, at) => at + 1));
   });
 });

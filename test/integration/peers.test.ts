@@ -3,17 +3,10 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MERGE, READ } from '@meridian/core/protocol/calls';
-import {
-  FOLLOW,
-  HELLO,
-  type Message,
-  ORIGIN,
-  REPLICATION_BATCH,
-  REQUEST,
-  RESPONSE,
-} from '@meridian/core/protocol/messages';
+import type { RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import { MESSAGES, type Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import { packSmall } from '@meridian/server/adapters/tcp/message-codec';
 import { readSecret } from '@meridian/server/config/secret-file';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -121,8 +114,7 @@ describe('a connection to the peer port', () => {
     expect(JSON.stringify(logged)).not.toContain(Buffer.from(secret).toString());
   }
 
-  /** A frame with a message, which may be invalid. */
-  const packed = (message: readonly unknown[]) => framed(packSmall(message as unknown as Message));
+  const packed = (message: Message) => framed(packSmall(encodeMessage(message)));
   const claims = (more: Partial<Claims> = {}): Claims => ({ cluster: 'test', node: ABSENT, secret, ...more });
   const notProved = (more: Partial<Claims>) => async (impostor: Impostor) =>
     expect(await impostor.handshake(HOST, claims(more))).toBe(false);
@@ -180,11 +172,21 @@ describe('a connection to the peer port', () => {
       proved((it) => it.send(framed(randomBytes(200)))),
     ));
 
-  it('is closed if it sends an invalid message after the handshake', () =>
+  it('is closed if it sends a value that is no message after the handshake', () =>
     expectRejected(
       'garbage',
       /peer is down: it sent an invalid message/,
-      proved((it) => it.send(packed([FOLLOW, 'x', [[[[1]]]]]))),
+      proved((it) => it.send(framed(packSmall(['x', [[[[1]]]]] as unknown as WireMessage)))),
+    ));
+
+  it('outlives a message with a malformed field, so that only a later fault closes it', () =>
+    expectRejected(
+      'oversized',
+      /peer is down: it sent a frame of 4294967295 bytes/,
+      proved(async (it) => {
+        await it.send(framed(packSmall([MESSAGES.follow.number, 'x', [[[[1]]]]])));
+        await it.send(framed(new Uint8Array(16), 0xffff_ffff));
+      }),
     ));
 
   it('is closed if it announces a frame of 4 GiB after the handshake', () =>
@@ -197,25 +199,27 @@ describe('a connection to the peer port', () => {
   it('does no harm if it sends false claims after the handshake', async () => {
     const impostor = stranger(secret);
     expect(await impostor.handshake(HOST, claims())).toBe(true);
-    await impostor.send(packed([ORIGIN, null, 'test', [], true, [], false]));
-    await impostor.send(packed([HELLO, 'no-such-store', 'no-such-store.xxxxxxxx', 1, true, []]));
-    await impostor.send(packed([FOLLOW, 'no-such-store.xxxxxxxx', 'no-such-store.yyyyyyyy', 0, 0, true, 1]));
-    await impostor.send(
-      packed([
-        REPLICATION_BATCH,
-        'no-such-store.xxxxxxxx',
-        'us-1.none',
-        0,
-        10,
-        true,
-        [['default.1\0undisturbed-0', new Uint8Array([1, 2, 3])]],
-      ]),
-    );
-    await impostor.send(
-      packed([REQUEST, 7, 'lie', 1_000, [MERGE, [['default.1\0undisturbed-0', new Uint8Array([1, 2, 3])]]]]),
-    );
-    await impostor.send(packed([REQUEST, 8, 'lie', 1_000, [READ, '\0\0\0', null]]));
-    await impostor.send(packed([RESPONSE, 1, null, 'never asked']));
+    const [storeId, follower] = ['no-such-store.xxxxxxxx' as StoreId, 'no-such-store.yyyyyyyy' as StoreId];
+    const [start, upTo] = [0 as Sequence, 10 as Sequence];
+    const rows = [['default.1\0undisturbed-0' as RecordKey, new Uint8Array([1, 2, 3])] as const];
+    const request = { kind: 'request', requestId: 'lie', timeoutMs: 1_000 } as const;
+    const lies: readonly Message[] = [
+      { kind: 'origin', id: null, name: 'test', wantsReply: false },
+      {
+        kind: 'hello',
+        storeName: 'no-such-store' as StoreName,
+        storeId,
+        sequence: upTo,
+        isBootstrapped: true,
+        claims: [],
+      },
+      { kind: 'follow', origin: storeId, follower, cursor: start, claim: start, isBootstrap: true, stream: 1 },
+      { kind: 'replicationBatch', origin: storeId, follower, from: start, upTo, isWhole: true, rows, stream: 1 },
+      { ...request, id: 7, call: { kind: 'merge', rows } },
+      { ...request, id: 8, call: { kind: 'read', key: '\0\0\0' as RecordKey } },
+      { kind: 'response', id: 1, failure: null, result: 'never asked' },
+    ];
+    for (const lie of lies) await impostor.send(packed(lie));
     await sleep(300);
     impostor.disconnect();
     expect((await ask(`${cluster.url(HOST)}/kv/undisturbed-0`)).body).toMatchObject({ value: 0, conflict: false });

@@ -1,7 +1,5 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { PUBLISHED, PUBLISHED_FIELD, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { sha256 } from '@meridian/server/adapters/system/sha256';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { Links } from '@meridian/server/node/links/links';
@@ -127,8 +125,8 @@ describe('channels in a simulated cluster', () => {
       const { network } = cluster.simulated;
       let leaked = 0;
       network.inspect = (_from, to, message) => {
-        if (message[KIND] === PUBLISHED && to === 'ap-1')
-          leaked += message[PUBLISHED_FIELD.runs].filter(([id]) => /near/.test(id)).length;
+        if (message.kind === 'published' && to === 'ap-1')
+          leaked += message.runs.filter(({ namespace }) => /near/.test(namespace)).length;
       };
       for (const node of NODES) await crowd.listenAt(node);
       network.weather = { loss: 0.02, duplication: 0.2, reordering: 0.1, jitterMs: 5 };
@@ -251,7 +249,7 @@ describe('a message behind a write of its connection', () => {
   async function publishWhileReplicationWaits(cluster: TestCluster): Promise<Listener> {
     const listener = await listen(serviceAt(cluster, 'ap-1'), 'default', channel('changed'));
     const connection = optionsOf({ lastWrites: new Map() });
-    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'replicationBatch';
     await cluster.put('eu-1', 'price', 'new', connection);
     for (const text of ['first', 'second']) {
       await serviceAt(cluster, 'eu-1').channels.publish('default', channel('changed'), Buffer.from(text), connection);

@@ -2,8 +2,7 @@ import { type RecordKey, recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { APPLIED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { CHUNK_KEYS } from '@meridian/core/replication/digests/chunk-scan';
 import type { CommitChanges } from '@meridian/server/adapters/commit-batch';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
@@ -69,8 +68,8 @@ export class CountingCluster {
     network.inspect = (_from, _to, message) => {
       this.#cost.messages++;
       if (!isOnlyProgress(message)) this.#cost.requestMessages++;
-      else if (message[KIND] === REPLICATION_BATCH || message[KIND] === APPLIED) this.#cost.progressMessages++;
-      if (this.#countsBytes) this.#cost.bytes += FRAME_HEADER_BYTES + packSmall(message).length;
+      else if (message.kind === 'replicationBatch' || message.kind === 'applied') this.#cost.progressMessages++;
+      if (this.#countsBytes) this.#cost.bytes += FRAME_HEADER_BYTES + packSmall(encodeMessage(message)).length;
     };
   }
 

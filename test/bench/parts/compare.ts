@@ -12,10 +12,9 @@ import type {
 import { recordKey } from '@meridian/core/base/ids';
 import type { Layout } from '@meridian/core/cluster/placement/layout';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { Call } from '@meridian/core/protocol/calls';
-import * as asked from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
+import type { Call, CallKind, Result } from '@meridian/core/protocol/calls';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { encodeMessage, encodeResult } from '@meridian/core/protocol/wire';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { NO_COMPRESSION } from '@meridian/core/record/values/compressed-value.testing';
 import { openEmbeddedStore } from '@meridian/server/adapters/leveldb/open-store';
@@ -103,28 +102,29 @@ class Side {
     this.context.storeChunks.start();
   }
 
-  async #call(call: Call): Promise<unknown> {
+  async #call(call: Call): Promise<Result<CallKind>> {
     const response = await (this.other as Side).#respond(call, this.context.self.node);
-    this.bytesMoved += packr.pack(call).length + packr.pack(response).length;
+    const request = encodeMessage({ kind: 'request', id: 0, requestId: '', timeoutMs: 0, call });
+    this.bytesMoved += packr.pack(request).length + packr.pack(encodeResult(call.kind, response)).length;
     return response;
   }
 
-  async #respond(call: Call, from: NodeName): Promise<unknown> {
+  async #respond(call: Call, from: NodeName): Promise<Result<CallKind>> {
     const { localStore } = this.context;
-    if (call[KIND] === asked.DIGESTS) return handleDigestsCall(this.context, from, call);
-    if (call[KIND] === asked.SCAN) {
-      const page = await this.store.scan(call[asked.SCAN_FIELD.from], call[asked.SCAN_FIELD.to], {
-        rowsMax: call[asked.SCAN_FIELD.rowsMax],
-        bytesMax: call[asked.SCAN_FIELD.bytesMax],
+    if (call.kind === 'digests') return handleDigestsCall(this.context, from, call);
+    if (call.kind === 'scan') {
+      const page = await this.store.scan(call.from, call.to, {
+        rowsMax: call.rowsMax,
+        bytesMax: call.bytesMax,
       });
-      const rows = page.rows.map(({ key, record }) => [key, fingerprintOf(record, xxh3Hashes)]);
-      return [this.store.id, rows, page.isComplete, true, 0];
+      const rows = page.rows.map(({ key, record }) => [key, fingerprintOf(record, xxh3Hashes)] as const);
+      return { storeId: this.store.id, rows, isComplete: page.isComplete, isCounted: true, stalenessMs: 0 };
     }
-    if (call[KIND] === asked.FETCH)
-      return Promise.all(call[asked.FETCH_FIELD.keys].map(async (key) => [key, await localStore.readBytes(key)]));
-    if (call[KIND] !== asked.MERGE) throw new Error(`A comparison is not expected to make the call ${call[KIND]}.`);
-    const { changed } = await localStore.merge(call[asked.MERGE_FIELD.rows].map(([key, bytes]) => ({ key, bytes })));
-    return [this.store.id, changed.length, 0];
+    if (call.kind === 'fetch')
+      return Promise.all(call.keys.map(async (key) => [key, (await localStore.readBytes(key))!] as const));
+    if (call.kind !== 'merge') throw new Error(`A comparison is not expected to make the call ${call.kind}.`);
+    const { changed } = await localStore.merge(call.rows.map(([key, bytes]) => ({ key, bytes })));
+    return { storeId: this.store.id, changed: changed.length, conflicts: 0 };
   }
 
   /** Writes these keys for the first time (`round` 0), or with other values. */

@@ -178,7 +178,7 @@ exempt:
     - server/src/cli/transfer/send-creates.ts
     - server/src/cli/transfer/value-texts.ts
     - server/src/http/json/reader.ts
-    - server/src/node/cluster/calls.ts
+    - server/src/node/cluster/responses.ts
   formats of other programs:
     - server/src/adapters/backup/aws-credentials.ts
     - server/src/adapters/jwt/issuer-keys.ts

@@ -2,7 +2,7 @@ import type { NamespaceId, NodeName, Sequence, StoreId, StoreName } from '@merid
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
 import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
-import { END_LEASE, LEASE, type LeaseCall } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
 import {
   type ChainResumeState,
   isAheadOfDisk,
@@ -157,7 +157,7 @@ describe('the protocol versions of a store', () => {
     onStore(async ({ store }) => {
       await putNote(store, 'protocol');
       const upgrade = upgradeOf(store);
-      const [, madeBy, needed] = upgrade.announcedVersions();
+      const { madeBy, needed } = upgrade.announcedVersions();
       expect({ madeBy, needed }).toEqual({ madeBy: 14, needed: 16 });
       expect([15, 16].map((version) => upgrade.isEnabled(version))).toEqual([true, false]);
       expect([14, 15].map((version) => upgrade.knowsNoStoreOlderThan(version))).toEqual([true, false]);
@@ -186,10 +186,10 @@ it('the leases of a shared store are read and written', () =>
     const [reader, scope] = ['eu-1.b' as StoreId, ['eu-1' as StoreName]];
     const start = () =>
       new SharedGrants(stub({ store, clock }), stub({ mayGrant: () => true }), stub({ id: () => 'n1' }));
-    const call = [LEASE, reader, 0, 0, [SHOP]] as unknown as LeaseCall;
+    const call: Call<'lease'> = { kind: 'lease', reader, run: 'run', view: 'view', namespaces: [SHOP] };
     const grants = start();
     for (let count = 0; count < 2; count++) await grants.onLease('eu-1' as NodeName, call, scope);
-    await grants.onEndLease([END_LEASE, reader, SHOP]);
+    await grants.onEndLease({ kind: 'endLease', reader, namespace: SHOP });
     expectNote(store, 'shared-leases');
 
     await putNote(store, 'shared-leases');

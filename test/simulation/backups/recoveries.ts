@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CUT } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { pruneBackup } from '@meridian/server/restore/manage/prune-backup';
 import type { WantedRestore } from '@meridian/server/restore/plan/restore-plan';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -119,8 +118,7 @@ class Shop {
       await operator.must(({ service }) => service.namespaces.put(name, settings, this.#options()));
     for (const key of CARTS) for (const namespace of ['default', 'exact']) await this.#put(namespace, key);
     const { lacksCut } = this.#plot;
-    if (lacksCut)
-      operator.cluster.network.isLost = (_from, _to, message) => message[0] === REQUEST && message[4][0] === CUT;
+    if (lacksCut) operator.cluster.network.isLost = (_from, _to, message) => carries(message, 'cut');
     await (lacksCut === 'first-transfers' ? this.#openAccounts() : this.#transfer());
     await operator.settle();
     await operator.backUp(0);

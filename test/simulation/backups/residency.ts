@@ -1,4 +1,5 @@
 import { isPlacedWithin } from '@meridian/core/cluster/placement/residency';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import type { Service } from '@meridian/server/node/service/service';
@@ -70,7 +71,7 @@ class ResidencyRun {
     cluster.network.inspect = (from, to, message) => {
       inspect(from, to, message);
       this.#search(this.#memberCalled(to)?.region, `a message from ${from} to ${to}`, () => [
-        messageCodec.pack(message),
+        messageCodec.pack(encodeMessage(message)),
       ]);
     };
   }

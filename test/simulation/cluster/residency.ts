@@ -1,9 +1,8 @@
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import * as asked from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import * as wire from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
 import { messageCodec } from '@meridian/server/adapters/tcp/message-codec';
 import { BulkReceiver } from '@meridian/server/node/links/bulk-receiver';
 import { InvariantBroken } from './invariant-broken.ts';
@@ -29,15 +28,12 @@ export function checkResidency(
   if (confined.length === 0) return;
   const whole = reassembler(cluster);
 
-  function check(receiver: NodeName, ids: readonly NamespaceId[], message: wire.Message): void {
+  function check(receiver: NodeName, ids: readonly NamespaceId[], message: Message): void {
     for (const id of ids) {
       const namespace = confined.find(({ name }) => id.startsWith(`${name}.`));
       const member = namespace && cluster.members.find(({ name }) => name === receiver);
       if (!member || [...namespace.placements].some((placement) => includes(placement, member.region))) continue;
-      const how =
-        message[KIND] === wire.REQUEST
-          ? `a call of kind ${message[wire.REQUEST_FIELD.call][KIND]}`
-          : `a message of kind ${message[KIND]}`;
+      const how = message.kind === 'request' ? `the call ${message.call.kind}` : `the message ${message.kind}`;
       fail(new InvariantBroken(12, `${how} takes values of "${namespace.name}" to ${receiver}, outside its placement`));
     }
   }
@@ -47,10 +43,9 @@ export function checkResidency(
     inspect(from, to, sent);
     for (const { placement, placements } of confined)
       for (const later of cluster.moved.get(placement) ?? []) placements.add(later);
-    const message = sent[KIND] === wire.FRAGMENT ? whole(from, to, sent) : sent;
+    const message = sent.kind === 'fragment' ? whole(from, to, sent) : sent;
     if (message) check(to, carriedBy(message), message);
-    if (message?.[KIND] === wire.REQUEST)
-      check(from, keysFetchedBy(message[wire.REQUEST_FIELD.call]).map(namespaceIdOf), message);
+    if (message?.kind === 'request') check(from, keysFetchedBy(message.call).map(namespaceIdOf), message);
   };
 }
 
@@ -61,55 +56,52 @@ function includes(placement: Placement, region: string): boolean {
 /** The function returns a large message once it has been given all of its fragments. */
 function reassembler({ network }: SimulatedCluster) {
   const receivers = new WeakMap<object, BulkReceiver>();
-  return (from: NodeName, to: NodeName, fragment: wire.Fragment): wire.Message | undefined => {
+  return (from: NodeName, to: NodeName, fragment: Message<'fragment'>): Message | undefined => {
     const link = network.link(from, to);
     const receiver = receivers.get(link) ?? new BulkReceiver();
     receivers.set(link, receiver);
     const bytes = receiver.onFragment(fragment);
-    return bytes && messageCodec.unpack(bytes);
+    return bytes && decoded(messageCodec.unpack(bytes));
   };
 }
 
 /** The namespaces whose values a message brings to its receiver. Replies are judged by their calls. */
-function carriedBy(message: wire.Message): readonly NamespaceId[] {
-  switch (message[KIND]) {
-    case wire.REPLICATION_BATCH:
-      return wire.rowsOf(message).map(([key]) => namespaceIdOf(key));
-    case wire.PUBLISHED:
-      return message[wire.PUBLISHED_FIELD.runs].map(([namespace]) => namespace);
-    case wire.REQUEST:
-      return carries(message, asked.TRANSACT)
-        ? [message[wire.REQUEST_FIELD.call][asked.TRANSACT_FIELD.namespace]]
-        : keysWrittenBy(message[wire.REQUEST_FIELD.call]).map(namespaceIdOf);
+function carriedBy(message: Message): readonly NamespaceId[] {
+  switch (message.kind) {
+    case 'replicationBatch':
+      return message.rows.map(([key]) => namespaceIdOf(key));
+    case 'published':
+      return message.runs.map(({ namespace }) => namespace);
+    case 'request':
+      return message.call.kind === 'transact'
+        ? [message.call.namespace]
+        : keysWrittenBy(message.call).map(namespaceIdOf);
     default:
       return [];
   }
 }
 
-function keysWrittenBy(call: asked.Call): readonly RecordKey[] {
-  switch (call[KIND]) {
-    case asked.WRITE:
-    case asked.CHANGE: {
-      const [, key] = call;
-      return [key];
-    }
-    case asked.WRITE_MANY:
-    case asked.WRITE_STEP: {
-      const [, writes] = call;
-      return writes.map(([write]) => write[asked.WRITE_FIELD.key]);
-    }
-    case asked.MERGE:
-      return call[asked.MERGE_FIELD.rows].map(([key]) => key);
-    case asked.REGISTER:
-      return call[asked.REGISTER_FIELD.keys];
+function keysWrittenBy(call: Call): readonly RecordKey[] {
+  switch (call.kind) {
+    case 'write':
+      return [call.write.key];
+    case 'change':
+      return [call.key];
+    case 'writeMany':
+      return call.writes.flatMap((member) => (member ? [member.write.key] : []));
+    case 'writeStep':
+      return call.accesses.map(({ write }) => write.key);
+    case 'merge':
+      return call.rows.map(([key]) => key);
+    case 'register':
+      return call.keys;
     default:
       return [];
   }
 }
 
 /** The keys whose values the reply brings to the caller, although no client has asked for them. */
-function keysFetchedBy(call: asked.Call): readonly RecordKey[] {
-  if (call[KIND] === asked.INSPECT) return [call[asked.INSPECT_FIELD.key]];
-  if (call[KIND] === asked.FETCH) return call[asked.FETCH_FIELD.keys];
-  return call[KIND] === asked.REGISTER ? call[asked.REGISTER_FIELD.keys] : [];
+function keysFetchedBy(call: Call): readonly RecordKey[] {
+  if (call.kind === 'inspect') return [call.key];
+  return call.kind === 'fetch' || call.kind === 'register' ? call.keys : [];
 }

@@ -1,4 +1,3 @@
-import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
@@ -24,11 +23,15 @@ export function heldMessages({ cluster, tell }: Run, random: SeededRandom): Faul
 
   return {
     async run() {
-      network.heldUntil = (from, to, [kind, id], lane) =>
-        lanes.get(`${from}>${to} ${lane}`) ??
-        (random.chance(kind === REQUEST || kind === RESPONSE ? ofCalls : ofOthers)
-          ? hold(`the message ${from}>${to} ${kind} ${String(id)}`)
-          : undefined);
+      network.heldUntil = (from, to, message, lane) => {
+        const isOfCall = message.kind === 'request' || message.kind === 'response';
+        return (
+          lanes.get(`${from}>${to} ${lane}`) ??
+          (random.chance(isOfCall ? ofCalls : ofOthers)
+            ? hold(`the message ${from}>${to} ${message.kind}${isOfCall ? ` ${message.id}` : ''}`)
+            : undefined)
+        );
+      };
       for (;;) {
         await time.sleep(random.between(500, 6_000));
         if (isOver) return;

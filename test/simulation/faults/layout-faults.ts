@@ -1,7 +1,5 @@
 import type { NodeName, StoreName } from '@meridian/core/base/ids';
 import { CHANGE_PHASES, type LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { isAccept, isChosenNotice } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { isWhole, type Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
@@ -160,7 +158,7 @@ export class LayoutFaults {
     if (sending === following) return;
     this.#tell(`the stream from ${sending.name} to ${following.name} stalls while the layout is ${phase}`);
     network.isLost = (from, to, message) =>
-      from === sending.name && to === following.name && message[KIND] === REPLICATION_BATCH;
+      from === sending.name && to === following.name && message.kind === 'replicationBatch';
     await this.#until(isLeaving ? undefined : this.#phaseAfter(phase, 1 + this.#random.below(4)), change);
     network.isLost = () => false;
   }

@@ -1,5 +1,4 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED, REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
+import { kindOf } from '@meridian/core/protocol/wire';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 import type { Fault, Run } from '../runner/parts.ts';
 
@@ -12,9 +11,9 @@ export function lossyCalls({ cluster: { network, time } }: Run, random: SeededRa
   return {
     async run() {
       network.send = (from, to, message) => {
-        if (message[KIND] !== REQUEST && message[KIND] !== RESPONSE && message[KIND] !== DECIDED)
-          return send(from, to, message);
-        if (random.chance(loss) || (message[KIND] === DECIDED && !hasNotices)) return true;
+        const kind = kindOf(message);
+        if (kind !== 'request' && kind !== 'response' && kind !== 'decided') return send(from, to, message);
+        if (random.chance(loss) || (kind === 'decided' && !hasNotices)) return true;
         if (!random.chance(delays)) return send(from, to, message);
         void time.sleep(random.between(0, delayMs)).then(() => send(from, to, message));
         return true;

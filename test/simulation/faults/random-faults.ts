@@ -1,6 +1,3 @@
-import { MERGE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { isAccept, isChosenNotice, isPrepare } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { isWhole, type Member } from '../cluster/member.ts';
@@ -273,7 +270,7 @@ export class RandomFaults implements Fault {
     const writing = this.#random.pick(members);
     this.#tell(`what ${writing.name} writes comes to no other`);
     network.isLost = (from, _to, message) =>
-      from === writing.name && (isChosenNotice(message) || carries(message, MERGE));
+      from === writing.name && (isChosenNotice(message) || carries(message, 'merge'));
     await time.sleep(this.#random.between(200, 2_000));
     network.isLost = () => false;
   }
@@ -309,7 +306,7 @@ export class RandomFaults implements Fault {
     this.#tell(`${promising.name} asks for promises unheard, and ${lost.name} says unheard what is chosen`);
     network.isLost = (from, to, message) =>
       (from === promising.name && isPrepare(message)) ||
-      (from === lost.name && (isChosenNotice(message) || (to === promising.name && message[KIND] === REQUEST)));
+      (from === lost.name && (isChosenNotice(message) || (to === promising.name && message.kind === 'request')));
     await time.sleep(this.#random.between(200, 1_200));
     network.isLost = () => false;
     if (this.#isOver || !members.every(isWhole)) return;

@@ -1,9 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import type { LocalReads } from '@meridian/core/cluster/placement/namespace';
-import * as asked from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import * as wire from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import type { Message } from '@meridian/core/protocol/messages';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
 import type { KeyReadResult, ResultHead } from '@meridian/server/node/service/key-values';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { optionsOf, type Regions, TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -66,7 +64,7 @@ export class LeaseCluster extends TestCluster {
     const { network } = this.simulated;
     const send = network.send.bind(network);
     network.send = (from, to, message) => {
-      const kinds = this.#kindsOf(from, to, message);
+      const kinds = this.#kindsOf(from, to, decoded(message));
       const trouble = this.#troubles.find((one) => one.from === from && one.to === to && kinds.includes(one.kind));
       const link = network.link(from, to);
       if (!trouble || !link.isUp) return send(from, to, message);
@@ -76,14 +74,13 @@ export class LeaseCluster extends TestCluster {
     };
   }
 
-  #kindsOf(from: NodeName, to: NodeName, message: wire.Message): readonly Kind[] {
-    if (message[KIND] === wire.CHOSEN || message[KIND] === wire.REPLICATION_BATCH) return ['all', 'news'];
-    if (message[KIND] === wire.RESPONSE)
-      return ['all', this.#responses.get(`${to} ${message[wire.RESPONSE_FIELD.id]}`) ?? 'all'];
-    if (carries(message, asked.TOMBSTONES)) return ['all', 'removals'];
-    const isLease = carries(message, asked.LEASE) || carries(message, asked.RENEW_LEASES);
-    if (!isLease && !carries(message, asked.REGISTER)) return ['all'];
-    this.#responses.set(`${from} ${message[wire.REQUEST_FIELD.id]}`, isLease ? 'grants' : 'replies');
+  #kindsOf(from: NodeName, to: NodeName, message: Message): readonly Kind[] {
+    if (message.kind === 'chosen' || message.kind === 'replicationBatch') return ['all', 'news'];
+    if (message.kind === 'response') return ['all', this.#responses.get(`${to} ${message.id}`) ?? 'all'];
+    if (carries(message, 'tombstones')) return ['all', 'removals'];
+    const isLease = carries(message, 'lease') || carries(message, 'renewLeases');
+    if (!isLease && !carries(message, 'register')) return ['all'];
+    this.#responses.set(`${from} ${message.id}`, isLease ? 'grants' : 'replies');
     return isLease ? ['all', 'leases'] : ['all', 'questions', isAccept(message) ? 'accepts' : 'all'];
   }
 

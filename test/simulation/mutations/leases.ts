@@ -275,7 +275,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
-        find: '!areNestedListsEqual(kept.response.numbers, numbers)',
+        find: '!areListsEqual(kept.response.numbers, numbers)',
         replacement: 'numbers.some((number, at) => number && number !== kept.response?.numbers[at])',
       },
     ],
@@ -286,7 +286,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-requests.ts',
-        find: '!sent || !areNestedListsEqual(sent.list, list)',
+        find: '!sent || !isSameLeaseList(sent.list, list)',
         replacement: '!sent',
       },
     ],
@@ -308,7 +308,7 @@ export const LEASE_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/strong/registers/leases/lease-lists.ts',
-        find: 'return [null, []];',
+        find: 'return { answerId: null, numbers: [] };',
         replacement: 'return null;',
       },
     ],

@@ -251,9 +251,9 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a value that is written back keeps its end when the write is forwarded',
     edits: [
       {
-        file: 'packages/core/src/protocol/mutation-entries.ts',
-        find: 'expiresAtMs: expiresAtMs ?? undefined',
-        replacement: 'expiresAtMs: undefined',
+        file: 'packages/core/src/protocol/mutation-fields.ts',
+        find: 'value: { body, contentType, ttlMs, expiresAtMs }',
+        replacement: 'value: { body, contentType, ttlMs }',
       },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),
@@ -262,9 +262,9 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a touch that names an end keeps it when it is forwarded',
     edits: [
       {
-        file: 'packages/core/src/protocol/edit-entries.ts',
-        find: 'expiresAtMs: expiresAtMs ?? undefined',
-        replacement: 'expiresAtMs: undefined',
+        file: 'packages/core/src/protocol/edit-fields.ts',
+        find: 'return { kind, ttlMs, expiresAtMs };',
+        replacement: 'return { kind, ttlMs };',
       },
     ],
     foundBy: seeds('mixed+usual-faults+long-splits'),

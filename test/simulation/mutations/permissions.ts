@@ -17,9 +17,9 @@ export const RIGHTS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'the meeting node learns which keys of a transaction its client may only read',
     edits: [
       {
-        file: 'packages/server/src/node/strong/transactions/forwarded-transaction.ts',
-        find: '[[EXTRA.readOnlyKeys, readOnlyKeys]]',
-        replacement: '[]',
+        file: 'packages/core/src/protocol/calls/strong.ts',
+        find: 'readOnlyKeys: extra(52, list(key, 1_000)),',
+        replacement: '',
       },
     ],
     foundBy: scenario('rights', 'readsForUpdate'),

@@ -9,7 +9,7 @@ export const PROMOTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/store/shared-store-nodes.ts`,
-        find: 'followReportedTimeline(context, from, request);',
+        find: 'followReportedTimeline(context, from, call);',
         replacement: '',
       },
     ],
@@ -24,7 +24,7 @@ export const PROMOTION_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'timeline-not-in-pings': {
     rule: 'a node that has missed a promotion learns of it from the next ping',
-    edits: [{ file: `${NODE}/heartbeat/own-state.ts`, find: '...timelineFields(context),', replacement: '' }],
+    edits: [{ file: `${NODE}/heartbeat/own-state.ts`, find: '    timeline,\n    unusedTimeline,\n', replacement: '' }],
     foundBy: scenario('promotions', 'readerMissesPromotion'),
   },
 };

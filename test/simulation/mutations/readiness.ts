@@ -24,7 +24,7 @@ export const READINESS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: `${NODE}/dispatch/peer-messages.ts`,
-        find: 'message[wire.PING_FIELD.isBootstrapped]',
+        find: 'message.isBootstrapped',
         replacement: 'false',
       },
     ],

@@ -84,7 +84,7 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/cluster/write-permits.ts',
-        find: 'Math.min(nowMs, sent[sentPermit.field.sentAtMs] ?? this.#openedAtMs)',
+        find: 'Math.min(nowMs, sent.sentAtMs ?? this.#openedAtMs)',
         replacement: 'nowMs',
       },
     ],

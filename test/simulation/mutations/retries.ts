@@ -49,9 +49,14 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a forwarded write keeps its id',
     edits: [
       {
-        file: 'packages/server/src/node/strong/registers/forwarded-change.ts',
-        find: 'if (!sent) return',
-        replacement: 'if (true) return',
+        file: 'packages/core/src/protocol/calls/strong.ts',
+        find: '...CONDITION_FIELDS,\n  clientWrite: extra(90, clientWrite),',
+        replacement: '...CONDITION_FIELDS,',
+      },
+      {
+        file: 'packages/core/src/protocol/calls/strong.ts',
+        find: '1_000)),\n  clientWrite: extra(90, clientWrite),',
+        replacement: '1_000)),',
       },
     ],
     foundBy: seeds('client+crashes+two-stores+plain'),

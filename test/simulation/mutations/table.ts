@@ -15,6 +15,7 @@ import { LEFTOVER_MUTATIONS } from './leftovers.ts';
 import { LINK_MUTATIONS } from './links.ts';
 import { LOSS_MUTATIONS } from './losses.ts';
 import { LOST_ROW_MUTATIONS } from './lost-rows.ts';
+import { MALFORMED_CALL_MUTATIONS } from './malformed-calls.ts';
 import { MISTAKE_MUTATIONS } from './mistakes.ts';
 import { MIXED_MUTATIONS } from './mixed.ts';
 import type { Mutation } from './mutation.ts';
@@ -83,4 +84,5 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...SLEEP_MUTATIONS,
   ...LEFTOVER_MUTATIONS,
   ...VOTER_MUTATIONS,
+  ...MALFORMED_CALL_MUTATIONS,
 };

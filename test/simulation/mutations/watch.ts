@@ -90,9 +90,9 @@ export const WATCH_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/server/src/node/watch/pages.ts',
-        find: 'import { watchResult }',
+        find: 'import { decodeRowAsRecord }',
         replacement:
-          "import { proposalAsRecord } from '@meridian/core/consensus/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';\nimport { watchResult }",
+          "import { proposalAsRecord } from '@meridian/core/consensus/paxos/register';\nimport { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';\nimport { decodeRowAsRecord }",
       },
     ],
     foundBy: seeds('watch+usual-faults+plain'),

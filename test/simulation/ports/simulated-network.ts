@@ -1,8 +1,8 @@
-import { MalformedBytes } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { checkMessage, type Message } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type {
   Lane,
   SpokenVersions,
@@ -28,6 +28,10 @@ export const CALM: Weather = { loss: 0, duplication: 0, reordering: 0, jitterMs:
 const RECONNECT_MS_MAX = 800;
 /** How long it may take until one end of a cut connection notices. */
 const NOTICE_MS_MAX = 4_000;
+
+/** The defaults of the network's hooks. While they are in place, no message is decoded for them. */
+const NEVER_LOST = (): boolean => false;
+const UNWATCHED = (): undefined => undefined;
 
 class Link {
   isUp = false;
@@ -57,16 +61,15 @@ export class SimulatedNetwork {
   /** How long a message takes one way, without jitter. */
   delayMs: (from: NodeName, to: NodeName) => number;
   /** Messages that are always lost. */
-  isLost: (from: NodeName, to: NodeName, message: Message) => boolean = () => false;
+  isLost: (from: NodeName, to: NodeName, message: Message) => boolean = NEVER_LOST;
   /** Asked when a message is about to arrive. With a promise, it arrives once that resolves, unless its connection has broken by then. */
-  heldUntil: (from: NodeName, to: NodeName, message: Message, lane: Lane) => Promise<void> | undefined = () =>
-    undefined;
+  heldUntil: (from: NodeName, to: NodeName, message: Message, lane: Lane) => Promise<void> | undefined = UNWATCHED;
   /** Called with every message that a node sends, even if it is lost. */
-  inspect: (from: NodeName, to: NodeName, message: Message) => void = () => undefined;
+  inspect: (from: NodeName, to: NodeName, message: Message) => void = UNWATCHED;
   /** How much longer than an urgent message one of the bulk lane takes. */
   bulkDelayMs = 0;
   /** The messages of the bulk lane. Tests that put their own function in place of `send` need not pass the lane on. */
-  readonly inBulkLane = new WeakSet<Message>();
+  readonly inBulkLane = new WeakSet<WireMessage>();
   /** Nodes whose names resolve to an old address. They reach their peers, but those that dial them get no connection. */
   readonly staleAddresses = new Set<NodeName>();
   /** The addresses of the nodes that have moved to another machine. */
@@ -231,18 +234,20 @@ export class SimulatedNetwork {
     this.#endpoints.get(node)?.take((handler) => handler.onDown(other, 'reset'));
   }
 
-  send(from: NodeName, to: NodeName, message: Message): boolean {
+  send(from: NodeName, to: NodeName, message: WireMessage): boolean {
     const link = this.link(from, to);
     if (!link.isUp) return false;
-    this.inspect(from, to, message);
+    if (this.inspect !== UNWATCHED) this.inspect(from, to, decoded(message));
     const { loss, duplication } = this.weather;
-    if (this.#isCut(from, to) || this.isLost(from, to, message) || this.#random.chance(loss)) return true;
+    if (this.#isCut(from, to)) return true;
+    if ((this.isLost !== NEVER_LOST && this.isLost(from, to, decoded(message))) || this.#random.chance(loss))
+      return true;
     this.#deliverLater(link, from, to, message);
     if (this.#random.chance(duplication)) this.#deliverLater(link, from, to, message);
     return true;
   }
 
-  #deliverLater(link: Link, from: NodeName, to: NodeName, message: Message): void {
+  #deliverLater(link: Link, from: NodeName, to: NodeName, message: WireMessage): void {
     const { reordering, jitterMs } = this.weather;
     let atMs = this.wires.leavesAtMs(from, to, message) + this.delayMs(from, to) + this.#random.between(0, jitterMs);
     const lane = this.inBulkLane.has(message) ? 'bulk' : 'urgent';
@@ -254,25 +259,14 @@ export class SimulatedNetwork {
       // The connection broke while the message was on its way.
       if (this.link(from, to) !== link || !link.isUp || this.#isCut(from, to)) return;
       this.delivered += 1;
-      this.#trace.add(this.#time.nowMs, from, '>', to, message[KIND], message[1]);
-      const received = this.#received(message);
-      if (received) this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, received));
-      else this.#disconnect(from, to, 'it sent an invalid message');
+      this.#trace.add(this.#time.nowMs, from, '>', to, message[0], message[1]);
+      this.#endpoints.get(to)?.take((handler) => handler.onMessage(from, message));
     };
     this.#time.at(atMs - this.#time.nowMs, () => {
-      const held = this.heldUntil(from, to, message, lane);
+      const held = this.heldUntil === UNWATCHED ? undefined : this.heldUntil(from, to, decoded(message), lane);
       if (held) void held.then(() => this.#time.at(0, arrive));
       else arrive();
     });
-  }
-
-  #received(message: Message): Message | undefined {
-    try {
-      return checkMessage(message);
-    } catch (error) {
-      if (error instanceof MalformedBytes) return undefined;
-      throw error;
-    }
   }
 }
 
@@ -319,7 +313,7 @@ export class SimulatedTransport implements Transport {
     this.#network.detach(this, reason);
   }
 
-  send(to: NodeName, message: Message, lane?: Lane): boolean {
+  send(to: NodeName, message: WireMessage, lane?: Lane): boolean {
     if (lane === 'bulk') this.#network.inBulkLane.add(message);
     return this.handler !== undefined && this.#network.send(this.node, to, message);
   }

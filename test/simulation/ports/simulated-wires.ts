@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { VirtualTime } from './virtual-time.ts';
 
 /**
@@ -22,7 +22,7 @@ export class SimulatedWires {
   }
 
   /** Queues a message, and returns the time at which its last byte leaves. */
-  leavesAtMs(from: NodeName, to: NodeName, message: Message): number {
+  leavesAtMs(from: NodeName, to: NodeName, message: WireMessage): number {
     const { nowMs } = this.#time;
     if (this.mbit === undefined || this.#regionOf(from) === this.#regionOf(to)) return nowMs;
     const [way, bytes] = [`${this.#regionOf(from)}>${this.#regionOf(to)}`, messageBytes(message)];

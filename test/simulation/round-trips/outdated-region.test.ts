@@ -3,9 +3,6 @@
 // Frankfurt's write is chosen by Frankfurt and Washington, so it returns 25 ms before it reaches Tokyo. What does a write in Tokyo cost then?
 
 import type { MeridianClient } from '@meridian/client';
-import { announcedHotKeys, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { msOf } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
@@ -61,7 +58,7 @@ function expectTrips(former: string, trips: Record<keyof typeof WRITES, number>)
     await createNamespace(cluster);
     const hot: unknown[] = [];
     cluster.simulated.network.inspect = (_from, _to, message) => {
-      if (message[KIND] === DECIDED) hot.push(...(readExtraField(message, EXTRA.hotKeys, announcedHotKeys) ?? []));
+      if (message.kind === 'decided') hot.push(...(message.hotKeys ?? []));
     };
     const [frankfurt, tokyo] = [world.client('eu', NAMESPACE), world.client('ap', NAMESPACE)];
     const slowest: Record<string, number> = {};

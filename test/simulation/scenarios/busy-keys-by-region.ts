@@ -2,8 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { decodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
-import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { DECIDED, type Message, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import {
   optionsOf,
@@ -57,11 +56,10 @@ class Clients {
 
 /** A read that finishes another node's proposal sends accepts too, but asks for no next ballot. */
 function isProposal(message: Message): boolean {
-  if (!carries(message, REGISTER)) return false;
-  return decodeQuestions(
-    message[REQUEST_FIELD.call][REGISTER_FIELD.questions],
-    message[REQUEST_FIELD.call][REGISTER_FIELD.keys].length,
-  ).some((one) => one.kind === 'accept' && one.next);
+  if (!carries(message, 'register')) return false;
+  return decodeQuestions(message.call.questions, message.call.keys.length).some(
+    (one) => one.kind === 'accept' && one.next,
+  );
 }
 
 /** Waits for `afterMs`, and expects that only `node` proposes values during the next two seconds. */
@@ -114,7 +112,7 @@ function overlapInTokyo(ap: Regions[string], replicas: number, write: Work): Pro
     await cluster.settle();
     simulated.network.inspect = (from, _to, message) => {
       // Any replica may resolve leftover markers, which moves no home.
-      const isResolving = carries(message, REGISTER) && message[REQUEST_FIELD.requestId] === 'resolve';
+      const isResolving = carries(message, 'register') && message.requestId === 'resolve';
       if (isProposal(message) && !isResolving) proposers.add(from.slice(0, 2));
     };
     for (const [at, key] of keys.entries()) {
@@ -203,7 +201,7 @@ export function transactionTakesItsOtherKeysAlong(): Promise<void> {
 
 export function regionsThatMissEachOthersNoticesMeet(): Promise<void> {
   return inDemo(async (cluster) => {
-    cluster.passes = (from, to, [kind]) => kind !== DECIDED || from === 'us-1' || to === 'us-1';
+    cluster.passes = (from, to, { kind }) => kind !== 'decided' || from === 'us-1' || to === 'us-1';
     const all = ['eu-1', 'ap-1'].map((node) => new Clients(cluster, node, 2));
     await expectDecidedAt(cluster, 'us-1', 6_000);
     await expectAllCounted(cluster, ...all);

@@ -2,9 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { StoreId } from '@meridian/core/base/ids';
-import { announcedClaims, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { APPLIED, PING } from '@meridian/core/protocol/messages';
 import { onCluster, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, until } from './staging.testing.ts';
 
@@ -28,9 +25,8 @@ export function loneWriteSyncsOnlyItsReplicas(): Promise<void> {
     const before = claimOnDisk(cluster, 'ap-1', 'eu-1');
     const announced: unknown[] = [];
     cluster.passes = (from, _to, message) => {
-      const [, , changes = []] =
-        (message[KIND] === PING && readExtraField(message, EXTRA.claims, announcedClaims)) || [];
-      if (from === 'ap-1' && (message[KIND] === APPLIED || changes.length > 0)) announced.push(message);
+      const changes = (message.kind === 'ping' && message.claimUpdate?.changes) || [];
+      if (from === 'ap-1' && (message.kind === 'applied' || changes.length > 0)) announced.push(message);
       return true;
     };
     await cluster.put('eu-1', 'key', 'value', SHOP);

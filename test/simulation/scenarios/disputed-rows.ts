@@ -1,8 +1,6 @@
 // One store has keys that another lacks, and no marker tells whether they were lost there or restored here.
 
 import { deepStrictEqual, equal, match, rejects } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
 import { COMPARED_MS, compareAt, expectIncomplete, expectValues, loseRows, refill } from './lost-rows.testing.ts';
@@ -113,7 +111,7 @@ export function dropKeepsKeyOfUnnoticedLoss(): Promise<void> {
 export function dropKeepsUnreplicatedWrite(): Promise<void> {
   return onDatabases({ us: 1, eu: 1 }, ['us-1'], async (cluster) => {
     await restoreDeletedRows(cluster);
-    cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
     await cluster.put('us-1', 'young', 'one');
     equal((await cluster.node('eu-1').service.refills.previewDrop('us-1', undefined, optionsOf())).erased, 2);
     await dropRestoredAtUs(cluster);

@@ -1,7 +1,6 @@
 // Links that are late, or carry small messages, stand still at a large one, and are then connected anew.
 
 import { equal, ok } from 'node:assert';
-import { DECIDED } from '@meridian/core/protocol/messages';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
   isAccept,
@@ -149,7 +148,7 @@ export function badlyLinkedNodeKeepsItsKeyHot(): Promise<void> {
     let proposals = 0;
     cluster.passes = (from, to, message) => {
       if (from === 'us-3' && (isPrepare(message) || isAccept(message))) proposals += 1;
-      return to !== 'us-3' || message[0] !== DECIDED;
+      return to !== 'us-3' || message.kind !== 'decided';
     };
     for (const endMs = time.nowMs + PHASE_MS; time.nowMs < endMs; await time.sleep(400))
       await Promise.all(['us-1', 'us-2', 'us-3'].map((node) => strongIncrement(cluster, node)));

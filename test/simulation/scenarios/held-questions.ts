@@ -1,9 +1,8 @@
 // A quorum combines replies from different moments. Here a deleted key is removed between the first reply and the last.
 
 import { deepStrictEqual } from 'node:assert';
-import { MERGE, READ, READ_MANY, REGISTER, SCAN, TOMBSTONES } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN, type Message, REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { CallKind } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
 import {
   onCluster,
   optionsOf,
@@ -17,8 +16,8 @@ const STRONG = { in: 'bank', level: 'strong', timeoutMs: 30_000 } as const;
 const LATE = 'ap-1';
 const CATCH_UP_MS = 50;
 
-const isCall = (message: Message, kinds: readonly number[]): boolean =>
-  message[KIND] === REQUEST && kinds.includes(message[REQUEST_FIELD.call][KIND]);
+const isCall = (message: Message, kinds: readonly CallKind[]): boolean =>
+  message.kind === 'request' && kinds.includes(message.call.kind);
 
 /**
  * ap-1 misses the delete of a key that holds 100, and begins `request`. Its questions are held until it has caught up, and until the others
@@ -42,13 +41,13 @@ function whileRemoved(
     let isAsking = false;
     network.heldUntil = (from, to, message) => {
       const isNews =
-        message[KIND] === CHOSEN || message[KIND] === REPLICATION_BATCH || isCall(message, [REGISTER, MERGE]);
+        message.kind === 'chosen' || message.kind === 'replicationBatch' || isCall(message, ['register', 'merge']);
       if (to === LATE && isNews) return news.promise;
-      if (to === LATE && isCall(message, [TOMBSTONES])) {
+      if (to === LATE && isCall(message, ['tombstones'])) {
         removers.add(from);
         return news.promise.then(() => cluster.time.sleep(CATCH_UP_MS));
       }
-      if (from !== LATE || !isCall(message, [REGISTER, READ, READ_MANY, SCAN])) return undefined;
+      if (from !== LATE || !isCall(message, ['register', 'read', 'readMany', 'scan'])) return undefined;
       isAsking = true;
       return questions.promise;
     };

@@ -1,8 +1,6 @@
 // Clients and operators use a store that is known to have lost rows. They get the whole result, or are told that they cannot.
 
 import { deepStrictEqual, equal, match, ok, rejects } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { ALL_KEYS, fillShop, listedAt, loseKeyAt, SHOP } from './incomplete-store.testing.ts';
 import { COMPARED_MS, refill } from './lost-rows.testing.ts';
@@ -46,7 +44,7 @@ export function listingFailsWithoutWholeReplica(): Promise<void> {
 /** The store has a new id by then, but not its rows. */
 export function listingFailsInInterruptedRefill(): Promise<void> {
   return withIncompleteUs(async (cluster) => {
-    cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
     await refill(cluster, 'us-1', 'us-1');
     deepStrictEqual(await listedAt(cluster, 'us-1'), ALL_KEYS);
     cluster.crash('eu-1');

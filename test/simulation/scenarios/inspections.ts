@@ -1,8 +1,6 @@
 // An inspection shows what each replica would return, says how they differ, and changes nothing.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import {
   onCluster,
   optionsOf,
@@ -29,7 +27,7 @@ const everywhere = (text: string) => ({ us: text, eu: text, ap: text });
 async function diverge(cluster: TestCluster): Promise<void> {
   await cluster.put('us-1', 'key', 'old');
   await cluster.settle();
-  cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+  cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
   await cluster.put('us-1', 'key', 'west');
   deepStrictEqual(await seenAt(cluster, 'eu-1'), { us: 'current west', eu: 'behind old', ap: 'behind old' });
   await cluster.put('ap-1', 'key', 'east');

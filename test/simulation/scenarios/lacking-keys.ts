@@ -1,5 +1,6 @@
 import { match, ok, strictEqual } from 'node:assert';
 import { plainKeyOf } from '@meridian/core/base/ids';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import type { MeridianNode } from '@meridian/server/node/node';
 import { BackupTargetError } from '@meridian/server/ports/backup-target';
 import { ask } from '../backups/advised-operator.ts';
@@ -19,7 +20,7 @@ export async function missedKeyIsRestored(): Promise<void> {
   const shop = await Shop.open();
   const { operator, last } = shop;
   const { network } = operator.cluster;
-  network.isLost = (_from, to, message) => to === last.name && names(message, 'missed');
+  network.isLost = (_from, to, message) => to === last.name && names(encodeMessage(message), 'missed');
   await shop.put('missed');
   await shop.backUp((store) => store !== last);
   for (let times = 0; times < 5; times++) await shop.put('other');

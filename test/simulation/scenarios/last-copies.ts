@@ -3,8 +3,6 @@
 import { ok } from 'node:assert';
 import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { optionsOf, type Passes } from '@meridian/server/node/cluster.testing';
 import type { Operator } from '../changes/operator.ts';
 import { afterHistory, CHANGE_MS, GONE, LATE } from './old-copies.testing.ts';
@@ -13,7 +11,7 @@ import { isolate, KEYS } from './staging.testing.ts';
 const withoutStreamsTo =
   (store: string): Passes =>
   (_from, to, message) =>
-    to !== store || message[KIND] !== REPLICATION_BATCH;
+    to !== store || message.kind !== 'replicationBatch';
 
 function withOneReplica(history: (operator: Operator) => Promise<void>): Promise<void> {
   return afterHistory({ us: 3 }, { us: 1 }, history);

@@ -1,6 +1,4 @@
 import { deepStrictEqual, equal, ok } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
 import { COMPARED_MS, compareAt, expectValues, isInDefault, loseRows, refill } from './lost-rows.testing.ts';
@@ -26,7 +24,7 @@ export function incompleteStoreHoldsUpReplacements(): Promise<void> {
     deepStrictEqual(passing(cluster, 'isReadyWithData'), ['eu-1']);
     deepStrictEqual(passing(cluster, 'isClusterHealthy'), []);
     await cluster.settle();
-    cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
     let hasBegun = false;
     const begun = refill(cluster, 'us-1', 'us-1').finally(() => {
       hasBegun = true;
@@ -77,12 +75,12 @@ export async function lastGoodCopyIsReplacedDuringRefill(): Promise<void> {
   for (const last of ['us-1', 'eu-1'])
     await onCluster(TWO_REGIONS, async (cluster) => {
       await makeUsIncomplete(cluster);
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       await refill(cluster, 'us-1', 'us-1');
       cluster.wipe('eu-1');
       await cluster.start('eu-1');
       await cluster.settle();
-      cluster.passes = (_from, to, message) => to !== last || message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, to, message) => to !== last || message.kind !== 'replicationBatch';
       await cluster.time.sleep(COMPARED_MS);
       cluster.passes = () => true;
       await cluster.time.sleep(COMPARED_MS);

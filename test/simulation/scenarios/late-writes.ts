@@ -2,15 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
-import {
-  type CallKind,
-  CHANGE,
-  REGISTER,
-  TRANSACT,
-  WRITE,
-  WRITE_MANY,
-  WRITE_STEP,
-} from '@meridian/core/protocol/calls';
+import type { CallKind } from '@meridian/core/protocol/calls';
 import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -33,11 +25,11 @@ interface Way {
 }
 
 const WAYS: readonly Way[] = [
-  { call: WRITE, mode: 'eventual', commands: [SET] },
-  { call: WRITE_MANY, mode: 'eventual', commands: [SET, ['SET', OTHER, 'older']] },
-  { call: WRITE_STEP, mode: 'eventual', commands: [MSET] },
-  { call: CHANGE, mode: 'strong', commands: [SET] },
-  { call: TRANSACT, mode: 'strong', commands: [MSET] },
+  { call: 'write', mode: 'eventual', commands: [SET] },
+  { call: 'writeMany', mode: 'eventual', commands: [SET, ['SET', OTHER, 'older']] },
+  { call: 'writeStep', mode: 'eventual', commands: [MSET] },
+  { call: 'change', mode: 'strong', commands: [SET] },
+  { call: 'transact', mode: 'strong', commands: [MSET] },
 ];
 
 class Scene {
@@ -155,13 +147,13 @@ export function aStrongWriteIsNotTriedAgain(): Promise<void> {
   return inEachWay(
     async (scene) => {
       scene.hold((from, to) => from === RECEIVER && to === SENDER);
-      const release = scene.hold((from, _to, message) => from === RECEIVER && carries(message, REGISTER));
+      const release = scene.hold((from, _to, message) => from === RECEIVER && carries(message, 'register'));
       await scene.writeOlder(UNKNOWN);
       await scene.writeNewer();
       release();
       await scene.expect('newer');
     },
-    WAYS.filter(({ call }) => call === CHANGE),
+    WAYS.filter(({ call }) => call === 'change'),
   );
 }
 
@@ -179,7 +171,7 @@ export function aConnectionBreaksBehindAWrite(): Promise<void> {
       release();
       await scene.expect('newer');
     },
-    WAYS.filter(({ call }) => call === WRITE),
+    WAYS.filter(({ call }) => call === 'write'),
   );
 }
 
@@ -193,7 +185,7 @@ export function aLateWriteLeavesItsBatch(): Promise<void> {
           scene.way.commands.flat().map((word) => (word === 'older' ? value : word)),
         );
       const release = scene.hold(
-        (from, to, message) => from === RECEIVER && (to === SENDER || carries(message, REGISTER)),
+        (from, to, message) => from === RECEIVER && (to === SENDER || carries(message, 'register')),
       );
       const first = writeHere('first');
       await time.sleep(20);

@@ -1,7 +1,6 @@
 // What failures and changes leave behind in a node must go, although no client touches it again.
 
 import { deepStrictEqual, doesNotReject } from 'node:assert';
-import { DECIDED, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf } from '@meridian/server/node/cluster.testing';
 import { changeTo } from '@meridian/server/node/layout/rebalance/changing-cluster.testing';
 import { inBank, put, transact } from '@meridian/server/node/strong/transactions/transactions.testing';
@@ -14,7 +13,7 @@ export function intentsOutliveRestart(): Promise<void> {
     const withIntents = () =>
       others.filter((node) => [...cluster.disk(node).durableRows()].some(([, row]) => hasIntent(row)));
     await transact(cluster, 'us-1', [put('a', 1), put('b', 1)]);
-    cluster.passes = (_from, _to, [kind]) => kind !== REQUEST && kind !== DECIDED;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'request' && kind !== 'decided';
     await cluster.time.sleep(1_000);
     cluster.crash('us-1');
     await Promise.all(others.map((node) => cluster.node(node).stop()));

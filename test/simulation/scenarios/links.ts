@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import { sameBytes } from '@meridian/core/base/bytes';
-import { FRAGMENT, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { Level } from '@meridian/server/node/service/request';
 import {
   codeOf,
@@ -116,7 +115,7 @@ export function replicaKnowsThatItLacksALargeValue(): Promise<void> {
     await createLocks(cluster);
     await putBytes(cluster, LOCKS.in, 'file', Uint8Array.of(1));
     await time.sleep(10_000);
-    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== FRAGMENT;
+    cluster.passes = (_from, to, { kind }) => to !== 'ap-1' || kind !== 'fragment';
     await putBytes(cluster, LOCKS.in, 'file', new SeededRandom(1).bytes(MB));
     for (const writtenAtMs = time.nowMs; time.nowMs < writtenAtMs + 12_000; await time.sleep(500)) {
       const { head } = await cluster.node('ap-1').service.keyValues.get(LOCKS.in, 'file', optionsOf());
@@ -160,7 +159,7 @@ export function fetchedValueHoldsUpNoSmallWrite(): Promise<void> {
     const body = new SeededRandom(1).bytes(MB);
     await putBytes(cluster, 'media', 'film', body);
     await cluster.settle();
-    cluster.passes = (from, _to, [kind]) => from !== 'eu-1' || kind !== REPLICATION_BATCH;
+    cluster.passes = (from, _to, { kind }) => from !== 'eu-1' || kind !== 'replicationBatch';
     await cluster.put('eu-1', 'film', 'short', { in: 'media' });
     cluster.crash('eu-1');
     await cluster.start('eu-1');
@@ -179,7 +178,7 @@ export function fetchedValueHoldsUpNoSmallWrite(): Promise<void> {
 export function stuckFollowerGetsSmallWrites(): Promise<void> {
   return onLinks(100, { us: 1, eu: 1 }, async (cluster) => {
     await createNamespace(cluster, 'media', {});
-    cluster.passes = (_from, _to, [kind]) => kind !== FRAGMENT;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'fragment';
     await putBytes(cluster, 'media', 'film', new SeededRandom(1).bytes(2 * MB));
     await cluster.time.sleep(1_200);
     await cluster.put('us-1', 'flag', 'on');

@@ -1,7 +1,4 @@
 import { deepStrictEqual } from 'node:assert';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { withoutStream } from './staging.testing.ts';
@@ -25,8 +22,8 @@ function fillFromRivalFirst(laterMs: number): Promise<void> {
     let hasResponded = false;
     let mayWitnessFill = false;
     cluster.passes = (from, to, message) => {
-      if (message[KIND] === REPLICATION_BATCH) return hasResponded && to === LOST && (from === RIVAL || mayWitnessFill);
-      const isConsensus = carries(message, REGISTER);
+      if (message.kind === 'replicationBatch') return hasResponded && to === LOST && (from === RIVAL || mayWitnessFill);
+      const isConsensus = carries(message, 'register');
       return !isConsensus || (!hasResponded && from === LOST && to === WITNESS);
     };
     await cluster.put(LOST, 'key', 'chosen', LOCKS);

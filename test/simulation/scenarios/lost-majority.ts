@@ -1,8 +1,6 @@
 // So many disks are lost that acknowledged writes may be gone. No client may get a response as if nothing had happened.
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { codeOf, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import {
   EXACT,
@@ -66,7 +64,7 @@ export function emptyStoresFillInTurn(): Promise<void> {
     isolate(cluster, 'eu-1');
     await cluster.settle();
     await clients.create('us-1', 'lock', 'first');
-    cluster.passes = (_from, to, message) => to !== 'us-2' || message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (_from, to, message) => to !== 'us-2' || message.kind !== 'replicationBatch';
     await startEmpty(cluster, LARGER);
     cluster.passes = () => true;
     await until(cluster, 'us-2 is filled', () => cluster.node('us-2').isBootstrapped);

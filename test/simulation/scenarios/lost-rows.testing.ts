@@ -1,5 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import type { RecordKey } from '@meridian/core/base/ids';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
+import { decodeResult, encodeMessage, encodeResult } from '@meridian/core/protocol/wire';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 
 /** Long enough for the comparisons that follow a new store id. */
@@ -81,4 +84,21 @@ export function expectIncomplete({ simulated }: TestCluster, expected: readonly 
     simulated.alive.filter(({ process }) => process?.node.metrics().isIncomplete).map(({ name }) => name),
     expected,
   );
+}
+
+/** Stores say which keys they lack as if they could not vouch for their data, until the returned function is called. */
+export function hideClaimsOfAbsences({ simulated: { network } }: TestCluster): () => void {
+  const send = network.send.bind(network);
+  const asked = new Set<string>();
+  network.send = (from, to, wire) => {
+    const message = decoded(wire);
+    if (carries(message, 'absent')) asked.add(`${from} ${message.id}`);
+    if (message.kind !== 'response' || message.failure || !asked.has(`${to} ${message.id}`))
+      return send(from, to, wire);
+    const result = encodeResult('absent', { ...decodeResult('absent', message.result), claims: EMPTY_VECTOR });
+    return send(from, to, encodeMessage({ ...message, result }));
+  };
+  return () => {
+    network.send = send;
+  };
 }

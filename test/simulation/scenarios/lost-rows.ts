@@ -1,10 +1,8 @@
 import { deepStrictEqual, equal, notEqual, ok, rejects } from 'node:assert';
 import { inspect } from 'node:util';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
-import { ABSENT, absentResult, DIGESTS } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { putRow } from '@meridian/server/node/store/context.testing';
 import { checkAlarmsClear } from '../ending/alarms-clear.ts';
@@ -16,6 +14,7 @@ import {
   EXACT,
   expectIncomplete,
   expectValues,
+  hideClaimsOfAbsences,
   increment,
   isInDefault,
   keepOneOfTwoRegisters,
@@ -113,12 +112,12 @@ export function incompleteStoreIsNoWitness(): Promise<void> {
       await cluster.start('eu-1');
       await cluster.time.sleep(4_000);
       for (const node of ['us-1', 'eu-1']) await cluster.put(node, node, 'alone');
-      cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
+      cluster.passes = (_from, _to, message) => !carries(message, 'digests');
       cluster.heal();
       await cluster.time.sleep(3_000);
       equal(cluster.node('eu-1').isBootstrapped, false);
       await expectValues(cluster, 'n', ['', '2']);
-      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, DIGESTS);
+      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, 'digests');
       await cluster.time.sleep(COMPARED_MS);
       equal(cluster.node('eu-1').isBootstrapped, true);
       await expectValues(cluster, 'n', ['', '2']);
@@ -176,11 +175,11 @@ export function wrongStoreIsRefilled(): Promise<void> {
       await cluster.put('eu-1', 'k', 'one');
       await countAtUsAndEu(cluster);
       await loseRows(cluster, 'us-1', (key) => !key.startsWith(CATALOG_NAMESPACE));
-      cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
+      cluster.passes = (_from, _to, message) => !carries(message, 'digests');
       await refill(cluster, 'eu-1', 'eu-1');
       await cluster.time.sleep(1_000);
       deepStrictEqual(await cluster.get('eu-1', 'k'), ['one']);
-      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, DIGESTS);
+      cluster.passes = (from, _to, message) => from === 'eu-1' || !carries(message, 'digests');
       await loseRows(cluster, 'eu-1', () => false);
       equal(cluster.node('eu-1').isBootstrapped, true);
       cluster.passes = () => true;
@@ -292,7 +291,7 @@ export function newDiskCopiesFromOlderOne(): Promise<void> {
       await deleteForGood(cluster, 'ap-1', 'n');
       cluster.simulated.replaceDisk(cluster.member('eu-1'), older);
       cluster.wipe('us-1');
-      cluster.passes = (from, _to, message) => from !== 'eu-1' || !carries(message, ABSENT);
+      cluster.passes = (from, _to, message) => from !== 'eu-1' || !carries(message, 'absent');
       for (const node of ['eu-1', 'us-1']) await cluster.start(node);
       await cluster.settle();
       cluster.passes = () => true;
@@ -315,15 +314,11 @@ export function bootstrapEndsWithoutWitness(): Promise<void> {
       const older = cluster.disk('us-1').copy();
       await deleteForGood(cluster, 'eu-1', 'n');
       cluster.simulated.replaceDisk(cluster.member('us-1'), older);
-      cluster.passes = (_from, _to, message) => {
-        const result = message[KIND] === RESPONSE && message[RESPONSE_FIELD.result];
-        if (absentResult.check(result)) Object.assign(result, { [absentResult.field.claims]: [] });
-        return true;
-      };
+      const showClaims = hideClaimsOfAbsences(cluster);
       await cluster.start('us-1');
       await cluster.time.sleep(COMPARED_MS);
       equal(cluster.node('us-1').isBootstrapped, true);
-      cluster.passes = () => true;
+      showClaims();
       await cluster.time.sleep(COMPARED_MS);
       await expectValues(cluster, 'n', ['', '']);
       expectIncomplete(cluster, []);
@@ -357,7 +352,7 @@ export function retiredStoreExtendsRemovedValue(): Promise<void> {
       await cluster.settle();
       await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
       await cluster.settle();
-      cluster.passes = (from, _to, message) => from === 'ap-1' || !carries(message, DIGESTS);
+      cluster.passes = (from, _to, message) => from === 'ap-1' || !carries(message, 'digests');
       // The extension reaches us-1 before ap-1 learns from eu-1 that the value is gone.
       cluster.heal();
       cluster.split('ap-1', 'eu-1');
@@ -383,7 +378,8 @@ export function retiredStoreReportsNobody(): Promise<void> {
       await cluster.settle();
       await cluster.node('us-1').service.layout.retire('ap-1', optionsOf());
       await deleteForGood(cluster, 'eu-1', 'n');
-      cluster.passes = (_from, _to, message) => !inspect(message, { depth: 5 }).includes(CATALOG_NAMESPACE);
+      cluster.passes = (_from, _to, message) =>
+        !inspect(encodeMessage(message), { depth: 5 }).includes(CATALOG_NAMESPACE);
       cluster.heal();
       await cluster.time.sleep(3_000);
       await cluster.node('ap-1').service.storeComparison.compareRegions('eu', 'default', optionsOf());

@@ -2,10 +2,9 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN, type Message, PING, PONG, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import {
   codeOf,
   onCluster,
@@ -73,8 +72,8 @@ export const oneTripWithTwoOfFiveReplicasNear = () => expectOneTrip({ us: 2, eu:
 /** ap-1 hears nothing of the others' writes from now on, but gets replies. Its ballots are far above theirs. */
 async function leaveBehind(cluster: TestCluster): Promise<void> {
   await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
-  cluster.passes = (_from, to, [kind]) =>
-    to !== 'ap-1' || (kind !== REQUEST && kind !== CHOSEN && kind !== REPLICATION_BATCH);
+  cluster.passes = (_from, to, { kind }) =>
+    to !== 'ap-1' || (kind !== 'request' && kind !== 'chosen' && kind !== 'replicationBatch');
 }
 
 function increment(cluster: TestCluster, node: string, key: string) {
@@ -113,10 +112,10 @@ export function twoOffersCross(): Promise<void> {
     for (const unheard of nodes) {
       const key = `key-${unheard}`;
       // One offer reaches only the other proposer, and the other one only eu-1.
-      cluster.passes = (from, to, [kind]) =>
-        kind === PING ||
-        kind === PONG ||
-        !((from === unheard && to === 'eu-1') || (to === unheard && kind === REQUEST));
+      cluster.passes = (from, to, { kind }) =>
+        kind === 'ping' ||
+        kind === 'pong' ||
+        !((from === unheard && to === 'eu-1') || (to === unheard && kind === 'request'));
       await Promise.all(nodes.map((node) => increment(cluster, node, key)));
       cluster.passes = () => true;
       deepStrictEqual(await numbersIn(cluster, 'ap-1', [key]), [2]);
@@ -155,10 +154,10 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
     await increment(cluster, 'us-1', 'key');
     await cluster.settle();
     await Promise.all(Array.from({ length: 100 }, (_none, at) => cluster.put('ap-1', `other-${at}`, '1', BANK)));
-    let offer: Message | undefined;
+    let offer: Message<'request'> | undefined;
     cluster.passes = (from, _to, message) => {
-      if (from !== 'ap-1' || message[KIND] !== REQUEST || message === offer) return true;
-      if (carries(message, REGISTER)) offer ??= message;
+      if (from !== 'ap-1' || message.kind !== 'request' || message.id === offer?.id) return true;
+      if (carries(message, 'register')) offer ??= message;
       return false;
     };
     const { keyValues } = cluster.node('ap-1').service;
@@ -166,7 +165,7 @@ export function lateOfferMeetsRemovedKey(): Promise<void> {
     await unlessRejected(keyValues.edit('bank', 'key', { kind: 'increment', by: 1 }, hasty));
     await cluster.node('us-1').service.keyValues.delete('bank', 'key', undefined, optionsOf(BANK));
     await untilRemoved(cluster, ['us-1', 'eu-1'], 'key');
-    cluster.simulated.network.send('ap-1' as NodeName, 'us-1' as NodeName, offer as Message);
+    cluster.simulated.network.send('ap-1' as NodeName, 'us-1' as NodeName, encodeMessage(offer as Message));
     await cluster.time.sleep(500);
     cluster.passes = () => true;
     await cluster.settle();
@@ -180,7 +179,7 @@ export function answersToOfferAreLost(): Promise<void> {
   return inBank(async (cluster) => {
     await cluster.put('us-1', 'key', '1', BANK);
     await cluster.settle();
-    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind === PING || kind === PONG;
+    cluster.passes = (_from, to, { kind }) => to !== 'ap-1' || kind === 'ping' || kind === 'pong';
     const code = await codeOf(cluster.put('ap-1', 'key', '2', BANK));
     deepStrictEqual([code, await cluster.get('us-1', 'key', BANK)], ['OUTCOME_UNKNOWN', ['2']]);
   });

@@ -1,7 +1,5 @@
 import { fail } from 'node:assert';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { Regions } from '@meridian/server/node/cluster.testing';
 import { Operator } from '../changes/operator.ts';
 import { InvariantBroken } from '../cluster/invariant-broken.ts';
@@ -37,7 +35,3 @@ export async function afterHistory(
 
 /** Long enough for every store that is not held up to bootstrap and to clean. */
 export const CHANGE_MS = 20_000;
-
-export function isCall(message: Message, kind: number): boolean {
-  return message[KIND] === REQUEST && message[REQUEST_FIELD.call][KIND] === kind;
-}

@@ -2,13 +2,12 @@
 
 import { deepStrictEqual } from 'node:assert';
 import type { LayoutPhase } from '@meridian/core/cluster/placement/layout-phases';
-import { ABSENT, DIGESTS, REMOVED, SCAN } from '@meridian/core/protocol/calls';
-import { HELLO } from '@meridian/core/protocol/messages';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { CLEAN_ENTRY } from '@meridian/server/node/store/metadata/layout-metadata';
 import type { Operator } from '../changes/operator.ts';
 import { SimulatedDisk } from '../ports/simulated-store.ts';
-import { afterHistory, CHANGE_MS, GONE, isCall, LATE } from './old-copies.testing.ts';
+import { afterHistory, CHANGE_MS, GONE, LATE } from './old-copies.testing.ts';
 import { isolate, withoutStream } from './staging.testing.ts';
 
 const ONE_EACH = { us: 1, eu: 1, ap: 1 };
@@ -147,7 +146,7 @@ export function newDiskReadsSnapshotOfCleanStore(): Promise<void> {
     const copied = operator.until('the copy', () => rowsOfDeletedKeys(operator).length > 2 * GONE.length + 10);
     const isClean = operator.wait(7_000);
     cluster.simulated.network.heldUntil = (from, to, message) => {
-      if (from === 'eu-1' && isCall(message, ABSENT)) return copied;
+      if (from === 'eu-1' && carries(message, 'absent')) return copied;
       return withoutStream('ap-1', 'us-1')(from, to, message) ? undefined : isClean;
     };
     await cluster.start('eu-1');
@@ -198,12 +197,12 @@ export function staleRowReturnsFromGainer(): Promise<void> {
     const comeBack = async (): Promise<void> => {
       const { promise: never } = Promise.withResolvers<void>();
       network.heldUntil = (from, to, message) =>
-        from === 'us-5' && to !== 'us-1' && isCall(message, SCAN) ? never : undefined;
+        from === 'us-5' && to !== 'us-1' && carries(message, 'scan') ? never : undefined;
       await operator.cluster.start('us-5');
       await operator.wait(6_000);
       operator.cluster.crash('us-5');
       network.heldUntil = (from, to, message) =>
-        from === 'us-5' && to === 'us-1' && isCall(message, SCAN) ? operator.wait(1_000) : undefined;
+        from === 'us-5' && to === 'us-1' && carries(message, 'scan') ? operator.wait(1_000) : undefined;
       await operator.cluster.start('us-5');
       await operator.wait(25_000);
     };
@@ -232,7 +231,7 @@ export function retiredStoreReturnsAtEndOfBootstrap(): Promise<void> {
     const { promise: hasReturned, resolve } = Promise.withResolvers<void>();
     let isAtLastStep = false;
     network.heldUntil = (from, _to, message) => {
-      if (from !== 'ap-3' || !isCall(message, REMOVED)) return undefined;
+      if (from !== 'ap-3' || !carries(message, 'removed')) return undefined;
       isAtLastStep = true;
       return hasReturned;
     };
@@ -264,7 +263,7 @@ function afterAddingBesideRetiredStore(meanwhile: (operator: Operator) => Promis
         await operator.wait(3_000);
         await meanwhile(operator);
         cluster.passes = (from, to, message) =>
-          !(from === 'ap-2' && to === 'us-1' && isCall(message, DIGESTS) && isBootstrapped());
+          !(from === 'ap-2' && to === 'us-1' && carries(message, 'digests') && isBootstrapped());
         await operator.until('the bootstrap', isBootstrapped);
         await cluster.start('ap-1');
         await operator.wait(10_000);
@@ -286,8 +285,8 @@ export function addedStoreRestartsBesideRetiredStore(): Promise<void> {
 export function addedStoreMeetsRetiredStore(): Promise<void> {
   return afterAddingBesideRetiredStore(async (operator) => {
     const { promise: hasGreeted, resolve } = Promise.withResolvers<void>();
-    operator.cluster.simulated.network.heldUntil = (from, to, [kind]) => {
-      if (from === 'ap-1' && to === 'ap-2' && kind === HELLO) resolve();
+    operator.cluster.simulated.network.heldUntil = (from, to, { kind }) => {
+      if (from === 'ap-1' && to === 'ap-2' && kind === 'hello') resolve();
       return undefined;
     };
     await operator.cluster.start('ap-1');

@@ -1,8 +1,6 @@
 // A node starts on the store of another cluster. That changes no data, is reported, and can be undone.
 
 import { equal, match, rejects } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { ORIGIN } from '@meridian/core/protocol/messages';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { Member } from '../cluster/member.ts';
 import { contentOf, disksOfOtherCluster } from '../cluster/other-cluster.ts';
@@ -62,7 +60,7 @@ export function storeOfClusterWithSameName(): Promise<void> {
   return onBothEngines(async (cluster) => {
     const wrong = (await otherDisks(cluster, 'test'))('eu-1');
     const untilMs = cluster.time.nowMs + 3_000;
-    cluster.passes = (_from, _to, message) => message[KIND] !== ORIGIN || cluster.time.nowMs > untilMs;
+    cluster.passes = (_from, _to, message) => message.kind !== 'origin' || cluster.time.nowMs > untilMs;
     await mountAndUndo(cluster, wrong, /test \[\w+\], not test \[\w+\]/);
   });
 }

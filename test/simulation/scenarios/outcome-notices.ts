@@ -2,8 +2,7 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED, DECIDED_FIELD } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import type { KeyOperation } from '@meridian/server/node/service/key-values';
 import { optionsOf, type Regions, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -51,11 +50,11 @@ function withBroadcast(cluster: TestCluster): void {
   const { members, network } = cluster.simulated;
   let isCopying = false;
   cluster.passes = (from, to, message) => {
-    if (message[KIND] !== DECIDED || isCopying) return true;
+    if (message.kind !== 'decided' || isCopying) return true;
     isCopying = true;
     for (const { name, region } of members)
       if (name !== from && name !== to && region === cluster.member(to).region)
-        network.send(from as NodeName, name, message);
+        network.send(from as NodeName, name, encodeMessage(message));
     isCopying = false;
     return true;
   };
@@ -104,7 +103,7 @@ async function toldOfCommit(isHot: boolean): Promise<ReadonlySet<string>> {
     if (isHot) await Promise.all(['us-1', 'ap-1'].map((node) => transact(cluster, node, operations)));
     await cluster.time.sleep(1_000);
     cluster.passes = (from, to, message) => {
-      if (message[KIND] === DECIDED && message[DECIDED_FIELD.committed].length > 0) told.add(from).add(to);
+      if (message.kind === 'decided' && message.committed.length > 0) told.add(from).add(to);
       return true;
     };
     await transact(cluster, 'us-1', operations);

@@ -1,8 +1,6 @@
 // A synchronous standby is promoted, and the former primary goes on serving reads.
 
 import { deepStrictEqual } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { COMMITTED } from '@meridian/core/protocol/messages';
 import { onCluster, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { SimulatedServer } from '../ports/simulated-database.ts';
 import { createLocks, LOCKS } from './staging.testing.ts';
@@ -16,7 +14,7 @@ export function readerLeavesFormerPrimary(): Promise<void> {
     await cluster.put('us-1', 'key', 'old', LOCKS);
     await cluster.settle();
     const id = cluster.storeId('us-1');
-    cluster.passes = (_from, _to, message) => message[KIND] !== COMMITTED;
+    cluster.passes = (_from, _to, message) => message.kind !== 'committed';
     databaseOf(cluster).promote();
     await cluster.put('us-1', 'key', 'new', LOCKS);
     deepStrictEqual(await cluster.get('us-2', 'key', LOCKS), ['new'], 'a strong read is stale');

@@ -1,7 +1,6 @@
 // The levels `quorum` and `strong` in an eventual namespace.
 
 import { deepStrictEqual } from 'node:assert';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { SeededRandom } from '../ports/seeded-random.ts';
 import { createLocks, LOCKS, unlessRejected } from './staging.testing.ts';
@@ -12,8 +11,8 @@ const STRONG = { level: 'strong' } as const;
 /** A write at level `quorum` reaches only two of five regions, which then fail. If it was acknowledged, the other three must show it. */
 export function quorumWriteReachesTwoOfFive(): Promise<void> {
   return onCluster({ us: 1, eu: 1, ap: 1, sa: 1, af: 1 }, async (cluster) => {
-    cluster.passes = (from, to, [kind]) =>
-      from !== 'us-1' || to === 'eu-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
+    cluster.passes = (from, to, { kind }) =>
+      from !== 'us-1' || to === 'eu-1' || (kind !== 'replicationBatch' && kind !== 'request');
     const response = await unlessRejected(cluster.put('us-1', 'key', 'value', QUORUM));
     for (const node of ['us-1', 'eu-1']) cluster.crash(node);
     const found = await cluster.get('ap-1', 'key', QUORUM);
@@ -24,7 +23,7 @@ export function quorumWriteReachesTwoOfFive(): Promise<void> {
 /** A replica has missed an increment at level `quorum`, and takes the next one. */
 export function quorumEditAtAReplicaThatLags(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
-    cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST);
+    cluster.passes = (_from, to, { kind }) => to !== 'ap-1' || (kind !== 'replicationBatch' && kind !== 'request');
     for (const node of ['us-1', 'ap-1'])
       await cluster
         .node(node)
@@ -38,7 +37,7 @@ export function readerCrashesAfterStrongRead(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     await cluster.put('us-1', 'key', 'old');
     await cluster.settle();
-    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'replicationBatch';
     await cluster.put('us-1', 'key', 'new');
     const first = await cluster.get('us-1', 'key', STRONG);
     cluster.crash('us-1');

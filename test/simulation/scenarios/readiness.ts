@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, match, ok } from 'node:assert';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { onCluster, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { createNamespace, deleteKey, KEYS } from './staging.testing.ts';
 
@@ -35,7 +34,7 @@ async function cutOff(cluster: TestCluster, side: readonly string[]): Promise<vo
 
 /** Users log in at us-1 while a node is away. No stream brings their sessions to that node afterwards. */
 async function logInWithout(cluster: TestCluster, away: string): Promise<void> {
-  cluster.passes = (_from, to, [kind]) => to !== away || kind !== REPLICATION_BATCH;
+  cluster.passes = (_from, to, { kind }) => to !== away || kind !== 'replicationBatch';
   await cluster.time.sleep(3_000);
   for (const key of KEYS) await cluster.put('us-1', key, 'in', SHOP);
   await cluster.time.sleep(1_000);

@@ -1,8 +1,5 @@
 import { deepStrictEqual, ok } from 'node:assert';
-import { FETCH, MERGE, WRITE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
 import {
   codeOf,
   layoutOf,
@@ -303,9 +300,10 @@ export function aNeighbourDecidesOnce(): Promise<void> {
   return onThree(async (cluster, decider, [one = '']) => {
     const { network } = cluster.simulated;
     const send = network.send.bind(network);
-    network.send = (from, to, message) => !(to === decider && carries(message, WRITE)) && send(from, to, message);
+    network.send = (from, to, message) =>
+      !(to === decider && carries(decoded(message), 'write')) && send(from, to, message);
     cluster.passes = (_from, to, message) =>
-      to !== decider || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
+      to !== decider || !(message.kind === 'replicationBatch' || carries(message, 'merge'));
     deepStrictEqual(await redis(cluster, one, 'three', ['INCR', 'n']), 2);
     deepStrictEqual(await redis(cluster, decider, 'three', ['INCR', 'n']), 3);
   });
@@ -320,8 +318,9 @@ export function aContendedIncrementStaysInItsRegion(): Promise<void> {
     const [decider, neighbour] = head.receipt.node === 'us-1' ? ['us-1', 'us-2'] : ['us-2', 'us-1'];
     const { network } = cluster.simulated;
     const send = network.send.bind(network);
-    network.send = (from, to, message) => !(to === decider && carries(message, WRITE)) && send(from, to, message);
-    cluster.passes = (_from, _to, message) => !carries(message, FETCH);
+    network.send = (from, to, message) =>
+      !(to === decider && carries(decoded(message), 'write')) && send(from, to, message);
+    cluster.passes = (_from, _to, message) => !carries(message, 'fetch');
     deepStrictEqual(await redis(cluster, neighbour, 'two', ['INCR', 'n']), '-RATE_LIMITED');
     await cluster.settle();
     deepStrictEqual(await cluster.get('eu-1', 'n', { in: 'two' }), ['1']);
@@ -359,7 +358,7 @@ function knowsTheLocks(
     leave(cluster);
     await cluster.time.sleep(3_000);
     ok((await take('us-3')).every((reply) => reply === 1));
-    cluster.passes = (_from, to, [kind]) => to !== 'us-1' || kind !== REPLICATION_BATCH;
+    cluster.passes = (_from, to, { kind }) => to !== 'us-1' || kind !== 'replicationBatch';
     await comeBack(cluster);
     await cluster.time.sleep(2_000);
     for (const node of ['us-4', 'us-1']) deepStrictEqual(new Set(await take(node)), new Set([0]));

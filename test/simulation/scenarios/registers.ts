@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { StoreId } from '@meridian/core/base/ids';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { onCluster, optionsOf, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { isChosenNotice } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
@@ -112,7 +111,7 @@ export function missedWriteArrivesAfterRemovalOfAnotherKey(): Promise<void> {
       cluster.passes = (_from, to) => to !== 'ap-1';
       await cluster.put('us-1', 'missed', 'value', LOCKS);
       await cluster.time.sleep(200);
-      cluster.passes = (_from, to, [kind]) => to !== 'ap-1' || kind !== REPLICATION_BATCH;
+      cluster.passes = (_from, to, { kind }) => to !== 'ap-1' || kind !== 'replicationBatch';
       await cluster.put('us-1', 'brief', 'value', LOCKS);
       await deleteKey(cluster, 'us-1', 'brief', LOCKS.in);
       await untilRemoved(cluster, ['us-1', 'eu-1', 'ap-1'], 'brief');

@@ -1,8 +1,6 @@
 // Machines are replaced one by one, each as soon as all nodes pass `/health/ready`. The new disks come from older snapshots.
 
 import { deepStrictEqual } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { onCluster, type TestCluster, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { until } from './staging.testing.ts';
 
@@ -29,7 +27,7 @@ export function machinesAreReplacedFromSnapshots(): Promise<void> {
     const rollBack = await writeAfterSnapshots(cluster);
     const copiedAtMs = new Map<string, number>();
     cluster.passes = (_from, to, message) =>
-      message[KIND] !== REPLICATION_BATCH || cluster.time.nowMs >= (copiedAtMs.get(to) ?? 0);
+      message.kind !== 'replicationBatch' || cluster.time.nowMs >= (copiedAtMs.get(to) ?? 0);
     for (const node of NODES) {
       copiedAtMs.set(node, cluster.time.nowMs + COPY_MS);
       await rollBack(node);
@@ -44,7 +42,7 @@ export function machinesAreReplacedFromSnapshots(): Promise<void> {
 export function rolledBackStorePassesIfNoOtherServes(): Promise<void> {
   return onCluster(THREE_REGIONS, async (cluster) => {
     const rollBack = await writeAfterSnapshots(cluster);
-    cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
     await rollBack('us-1');
     await cluster.settle();
     deepStrictEqual(passing(cluster), ['eu-1', 'ap-1']);

@@ -2,10 +2,8 @@
 
 import { deepStrictEqual, doesNotMatch, equal, match, notEqual, rejects } from 'node:assert';
 import { inspect } from 'node:util';
-import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { TRANSACTIONS_PER_MARKER } from '@meridian/server/adapters/shared-store/records-marker';
 import { optionsOf, THREE_REGIONS } from '@meridian/server/node/cluster.testing';
 import { smallestKeyAfter } from '@meridian/server/node/store/rows/pages';
@@ -19,6 +17,7 @@ import {
   EXACT,
   expectIncomplete,
   expectValues,
+  hideClaimsOfAbsences,
   increment,
   isInDefault,
   keepOneOfTwoRegisters,
@@ -96,7 +95,7 @@ export function mergeMeetsMismatchFirst(): Promise<void> {
     const dump = databaseOf(cluster, 'us-1').copy();
     await writeToday(cluster);
     cluster.passes = (_from, to, message) => {
-      if (to !== 'us-1' || !inspect(message, { depth: 5 }).includes('default.')) return true;
+      if (to !== 'us-1' || !inspect(encodeMessage(message), { depth: 5 }).includes('default.')) return true;
       cluster.passes = () => true;
       databaseOf(cluster, 'us-1').replaceRecords(dump);
       return true;
@@ -115,7 +114,7 @@ export function emptiedTableProvesNoDelete(): Promise<void> {
     await cluster.put('eu-1', 'later', 'one', { level: 'strong' });
     cluster.simulated.replaceDisk(cluster.member('eu-1'), older);
     cluster.passes = (_from, _to, message) => {
-      if (!carries(message, ABSENT) || !inspect(message, { depth: 5 }).includes('kept')) return true;
+      if (!carries(message, 'absent') || !message.call.keys.some((key) => key.includes('kept'))) return true;
       cluster.passes = () => true;
       databaseOf(cluster, 'us-1').replaceRecords();
       return true;
@@ -241,15 +240,11 @@ export function refillOfOldRecordsEndsWithoutWitness(): Promise<void> {
     await deleteForGood(cluster, 'eu-1', 'n');
     databaseOf(cluster, 'us-1').replaceRecords(dump);
     await cluster.settle();
-    cluster.passes = (_from, _to, message) => {
-      const result = message[KIND] === RESPONSE && message[RESPONSE_FIELD.result];
-      if (absentResult.check(result)) Object.assign(result, { [absentResult.field.claims]: [] });
-      return true;
-    };
+    const showClaims = hideClaimsOfAbsences(cluster);
     await refill(cluster, 'eu-1', 'us-1');
     await cluster.time.sleep(COMPARED_MS);
     equal(cluster.node('us-1').isBootstrapped, true);
-    cluster.passes = () => true;
+    showClaims();
     await cluster.time.sleep(COMPARED_MS);
     await expectValues(cluster, 'n', ['', '']);
     expectIncomplete(cluster, []);

@@ -2,9 +2,6 @@
 
 import { deepStrictEqual, ok, rejects } from 'node:assert';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
-import { ABSENT, DIGESTS, MERGE, REGISTER, REMOVED } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { entriesToRaiseFloor } from '@meridian/server/node/store/metadata/register-floors';
 import {
@@ -70,8 +67,8 @@ export function retiredStoreRejoinsWithDeletedRegister(): Promise<void> {
 export function onlyRetiredStoreAnswersRead(): Promise<void> {
   return afterDeleteWithoutRetired(async (cluster) => {
     cluster.passes = (from, to, message) => {
-      const isNews = (from === 'ap-1' && message[KIND] === REQUEST) || (to === 'ap-1' && carries(message, MERGE));
-      return !isNews && !(to === 'eu-1' && carries(message, REGISTER));
+      const isNews = (from === 'ap-1' && message.kind === 'request') || (to === 'ap-1' && carries(message, 'merge'));
+      return !isNews && !(to === 'eu-1' && carries(message, 'register'));
     };
     cluster.heal();
     await cluster.time.sleep(1_500);
@@ -91,7 +88,7 @@ function createAtReturnedStore(level: 'eventual' | 'quorum'): Promise<void> {
     async (cluster) => {
       await cluster.put('us-1', 'key', 'old');
       await retireAndDelete(cluster, 'default');
-      cluster.passes = (_from, _to, message) => !carries(message, ABSENT) && !carries(message, REMOVED);
+      cluster.passes = (_from, _to, message) => !carries(message, 'absent') && !carries(message, 'removed');
       cluster.heal();
       await until(cluster, 'ap-1 is filled again', () => !cluster.node('ap-1').isBootstrapped);
       await cluster.time.sleep(4_000);
@@ -150,7 +147,7 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     await createLocks(cluster);
     await cluster.settle();
     cluster.split('us-1', 'ap-1');
-    cluster.passes = (_from, _to, message) => !carries(message, DIGESTS);
+    cluster.passes = (_from, _to, message) => !carries(message, 'digests');
     await cluster.put('ap-1', 'lock', 'taken', LOCKS);
     await cluster.settle();
     isolate(cluster, 'ap-1');
@@ -166,8 +163,8 @@ export function retiredStoreHasLastCopyOfChosenValue(): Promise<void> {
     // us-1 must still lack the value when the new disk decides whether to keep it.
     cluster.simulated.network.isLost = (from, to, message) =>
       (to === 'us-1'
-        ? message[KIND] === REPLICATION_BATCH || carries(message, MERGE)
-        : from === 'us-1' && carries(message, DIGESTS)) && !cluster.member('eu-1').process?.node.isBootstrapped;
+        ? message.kind === 'replicationBatch' || carries(message, 'merge')
+        : from === 'us-1' && carries(message, 'digests')) && !cluster.member('eu-1').process?.node.isBootstrapped;
     await loseSecondDisk(cluster);
     for (const node of NODES) deepStrictEqual(await cluster.get(node, 'lock', LOCKS), ['taken']);
   });

@@ -2,8 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
-import { SCAN } from '@meridian/core/protocol/calls';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { onCluster, optionsOf, type Regions, type TestCluster } from '@meridian/server/node/cluster.testing';
 import type { KeyRange } from '@meridian/server/node/service/key-values';
@@ -26,7 +24,7 @@ function withoutUs2(
     for (const key of OLD) await cluster.put('us-1', tag + key, 'x', SHOP);
     await cluster.time.sleep(1_000);
     cluster.crash('us-2');
-    cluster.passes = (_from, to, [kind]) => to !== 'us-2' || kind !== REPLICATION_BATCH;
+    cluster.passes = (_from, to, { kind }) => to !== 'us-2' || kind !== 'replicationBatch';
     await cluster.time.sleep(3_000);
     for (const key of OLD) await deleteKey(cluster, 'us-1', tag + key, SHOP.in);
     for (const key of NEW) await cluster.put('us-1', tag + key, 'x', SHOP);
@@ -118,7 +116,7 @@ export async function listingAtReturnedNodeShowsWritesFromBeforeAndAfter(): Prom
         const [first, ...rest] = NEW.map((key) => prefix + key);
         await bringBack(cluster);
         deepStrictEqual(await listed(cluster, 'us-2', { prefix }), [first, ...rest]);
-        cluster.passes = (from, to, [kind]) => (from !== 'us-2' && to !== 'us-2') || kind !== REPLICATION_BATCH;
+        cluster.passes = (from, to, { kind }) => (from !== 'us-2' && to !== 'us-2') || kind !== 'replicationBatch';
         await deleteKey(cluster, 'us-2', first as string, SHOP.in);
         await cluster.put('us-2', `${prefix}newest`, 'x', SHOP);
         for (const node of ['us-1', 'us-2'])
@@ -148,7 +146,7 @@ export function listingSucceedsIfOtherRegionDoesNotRespond(): Promise<void> {
   return withoutUs2(async (cluster) => {
     await bringBack(cluster);
     const { passes } = cluster;
-    cluster.passes = (from, to, message) => passes(from, to, message) && !(to === 'eu-1' && carries(message, SCAN));
+    cluster.passes = (from, to, message) => passes(from, to, message) && !(to === 'eu-1' && carries(message, 'scan'));
     const { items, cursor, receipt } = await page(cluster, 'us-1');
     ok(items.length > 0 && cursor === undefined && receipt.tookMs < 1_500);
     cluster.crash('eu-1');

@@ -1,7 +1,6 @@
 // Sessions in regions with more stores than replicas. They must be quick, also after a crash, and never see older data.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { DIGESTS } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { onCluster, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace } from './staging.testing.ts';
@@ -90,7 +89,7 @@ export function sessionNeedsComparisonWithReplicaOfKey(): Promise<void> {
   return onShop(async (cluster) => {
     const { key, survivors, session } = await crashAfterWrite(cluster);
     cluster.passes = (from, to, message) =>
-      !(carries(message, DIGESTS) && [from, to].some((node) => survivors.includes(node)));
+      !(carries(message, 'digests') && [from, to].some((node) => survivors.includes(node)));
     await cluster.get('eu-1', KEYS[1] as string, inSession(undefined));
     await cluster.time.sleep(120_000);
     deepStrictEqual(await cluster.get('eu-1', key, inSession(session)), ['new']);

@@ -2,9 +2,6 @@
 
 import { deepStrictEqual, match, ok } from 'node:assert';
 import type { MeridianError } from '@meridian/core/base/errors';
-import { DIGESTS } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, isolate } from './staging.testing.ts';
 
@@ -118,11 +115,7 @@ export function retirementKeepsWriteOfOneSurvivor(): Promise<void> {
   return onShop(async (cluster) => {
     const { key, lost, session } = await crashAfterWrites(cluster);
     cluster.passes = (from, to, message) =>
-      !(
-        [from, to].sort().join() === 'eu-1,us-1' &&
-        message[KIND] === REQUEST &&
-        message[REQUEST_FIELD.call][KIND] === DIGESTS
-      );
+      !([from, to].sort().join() === 'eu-1,us-1' && message.kind === 'request' && message.call.kind === 'digests');
     await retire(cluster, 'ap-1');
     const early = await errorOf(cluster.get('us-1', key, inSession(session)));
     match(early.message, /retired store ap-1/);

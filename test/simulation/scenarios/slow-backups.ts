@@ -2,8 +2,6 @@
 
 import { deepStrictEqual, match, ok } from 'node:assert';
 import { parseSegmentName } from '@meridian/core/protocol/backup-names';
-import { CUT, CUT_FIELD } from '@meridian/core/protocol/calls';
-import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { restored } from '../../../packages/server/src/node/backup/snapshots.testing.ts';
 import {
@@ -94,9 +92,9 @@ export async function requestBehindACut(): Promise<void> {
     // The request comes during a scheduled copy, and the cut's pages are read before that copy has ended.
     let isCut = false;
     cluster.passes = (_from, to, message) => {
-      if (!carries(message, CUT)) return true;
+      if (!carries(message, 'cut')) return true;
       if (isCut) return false;
-      if (message[REQUEST_FIELD.call][CUT_FIELD.step] === 'release' && to === 'us-1') released.resolve();
+      if (message.call.step === 'release' && to === 'us-1') released.resolve();
       return true;
     };
     const uploads = Promise.withResolvers<void>();
@@ -113,8 +111,8 @@ export async function requestBehindACut(): Promise<void> {
     uploads.resolve();
     const isAsked = Promise.withResolvers<void>();
     cluster.passes = (from, _to, message) => {
-      const isCall = carries(message, CUT);
-      if (isCall && from === 'us-1' && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'lead-now') isAsked.resolve();
+      const isCall = carries(message, 'cut');
+      if (isCall && from === 'us-1' && message.call.step === 'lead-now') isAsked.resolve();
       return !isCall;
     };
     await isAsked.promise;

@@ -2,7 +2,6 @@
 
 import { deepStrictEqual, ok } from 'node:assert';
 import type { NodeName } from '@meridian/core/base/ids';
-import { DECIDED } from '@meridian/core/protocol/messages';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -94,7 +93,7 @@ function replaceMeetingNode(headStartMs: number): Promise<void> {
     const transfer = (node: string) =>
       msOf(cluster, () => transact(cluster, node, [add('a', -1), add('b', 1)])).catch(() => Number.POSITIVE_INFINITY);
     await cluster.settle();
-    cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== DECIDED;
+    cluster.passes = (from, _to, { kind }) => from !== 'us-1' || kind !== 'decided';
     for (let round = 0; round < 4; round++) await Promise.all(['eu-1', 'ap-1'].map(transfer));
     cluster.passes = () => true;
     const forwarded = transfer('ap-1');

@@ -3,10 +3,8 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { RegisterState, RegisterValue } from '@meridian/core/consensus/paxos/register';
-import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, REQUEST, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import type { Message } from '@meridian/core/protocol/messages';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 
@@ -75,7 +73,7 @@ export class Stage {
   /** Shows the listener each message that no older rule has taken. */
   observe(listener: (sent: Sent) => void): void {
     this.#rules.add((from, to, message) => {
-      listener({ from, to, message });
+      listener({ from, to, message: decoded(message) });
       return false;
     });
   }
@@ -93,7 +91,7 @@ export class Stage {
     const { network } = this.cluster.simulated;
     const taken: Parameters<typeof network.send>[] = [];
     const takes = (...[from, to, message]: Parameters<typeof network.send>): boolean =>
-      matches({ from, to, message }) && taken.push([from, to, message]) > 0;
+      matches({ from, to, message: decoded(message) }) && taken.push([from, to, message]) > 0;
     this.#rules.add(takes);
     return {
       get count() {
@@ -143,8 +141,8 @@ export class Stage {
   ): Promise<{ answer: Promise<Result> }> {
     const asked = new Set<number>();
     const responses = this.holdUp(({ from, to, message }) => {
-      if (from === node && message[KIND] === REQUEST && isAbout(message, key)) asked.add(message[REQUEST_FIELD.id]);
-      return to === node && message[KIND] === RESPONSE && asked.has(message[RESPONSE_FIELD.id]);
+      if (from === node && message.kind === 'request' && isAbout(message, key)) asked.add(message.id);
+      return to === node && message.kind === 'response' && asked.has(message.id);
     });
     const response = start();
     await this.until(`both other replicas have answered about ${key}`, () => responses.count >= 2);
@@ -183,5 +181,5 @@ function keyOf(key: string): RecordKey {
 
 /** Whether this is a question of Paxos about the key. */
 export function isAbout(message: Message, key: string): boolean {
-  return carries(message, REGISTER) && message[REQUEST_FIELD.call][REGISTER_FIELD.keys].includes(keyOf(key));
+  return carries(message, 'register') && message.call.keys.includes(keyOf(key));
 }

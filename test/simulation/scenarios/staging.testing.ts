@@ -2,8 +2,6 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
 import { optionsOf, type Passes, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 
@@ -40,7 +38,7 @@ export function isolate(cluster: TestCluster, node: string): void {
 
 /** Loses the batches of one stream. Pings and calls still arrive. */
 export function withoutStream(origin: string, follower: string): Passes {
-  return (from, to, message) => !(from === origin && to === follower && message[KIND] === REPLICATION_BATCH);
+  return (from, to, message) => !(from === origin && to === follower && message.kind === 'replicationBatch');
 }
 
 /** Holds back scans or updates of a node's store until `release` is called. `matches` gets the start of a scan, or the keys of an update. */

@@ -3,17 +3,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
 import { hasMarkers } from '@meridian/core/consensus/transactions/markers';
-import { CUT, CUT_FIELD, type CutCall, RESOLVE, RESOLVE_FIELD, TOMBSTONES } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  DECIDED,
-  DECIDED_FIELD,
-  type Message,
-  REQUEST,
-  REQUEST_FIELD,
-  RESPONSE,
-  RESPONSE_FIELD,
-} from '@meridian/core/protocol/messages';
+import type { CutStep } from '@meridian/core/protocol/calls/operations';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { keysWithRestoredRequests, restored } from '../../../packages/server/src/node/backup/snapshots.testing.ts';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
@@ -26,8 +17,8 @@ const LEADER = 'ap-1';
 /** How long a store's copy may be held up. The leader waits for it a little longer. */
 const LATE_MS = 1_000;
 
-function isStep(message: Message, step: CutCall[1]): boolean {
-  return carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === step;
+function isStep(message: Message, step: CutStep): boolean {
+  return carries(message, 'cut') && message.call.step === step;
 }
 
 /** Plays a scenario that starts a backup. Returns `a` and `b` as a restore of the first cut shows them, and checks its number of idempotency records. */
@@ -77,8 +68,8 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
   const waiting = stage.holdUp(({ to, message }) => isStep(message, 'copy') && late.includes(to));
   const copying = new Set<string>();
   stage.observe(({ from, to, message }) => {
-    if (message[KIND] === REQUEST && isStep(message, 'copy')) copying.add(`${to} ${message[REQUEST_FIELD.id]}`);
-    if (message[KIND] === RESPONSE && to === LEADER) copying.delete(`${from} ${message[RESPONSE_FIELD.id]}`);
+    if (message.kind === 'request' && isStep(message, 'copy')) copying.add(`${to} ${message.id}`);
+    if (message.kind === 'response' && to === LEADER) copying.delete(`${from} ${message.id}`);
   });
   await begin();
   await stage.until('the early stores are copied', () => waiting.count === late.length && copying.size === 0);
@@ -89,7 +80,7 @@ async function untilCopiedExcept(stage: Stage, late: readonly string[], begin: (
 export async function backupOfAnIntent(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ message }) => carries(message, RESOLVE));
+    stage.lose(({ message }) => carries(message, 'resolve'));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)], withRecordAt(stage, 'us-1'));
     stage.lose(({ message }) => isAbout(message, b));
     await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.markers?.commitMarkers.length);
@@ -102,9 +93,7 @@ export async function backupOfAnIntent(): Promise<void> {
 export async function lateCopyOfOneStore(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
-    const notices = stage.lose(
-      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
-    );
+    const notices = stage.lose(({ message }) => message.kind === 'decided' && message.resolved.length > 0);
     const goOn = await untilCopiedExcept(stage, ['us-1'], () => startBackup(stage));
     const writing = transact(cluster, 'eu-1', [put(a, 2), put(b, 2)]).then(async () => {
       if (await stage.comesWithin(LATE_MS, () => notices.count > 0)) await stage.write('eu-1', a, 3);
@@ -122,7 +111,7 @@ export async function removalBetweenCopies(): Promise<void> {
     const { cluster, a, b } = stage;
     const cut = await untilCutIsDue(stage);
     const missed = stage.holdUp(({ to, message }) => to === LEADER && (isAbout(message, b) || isChosenNotice(message)));
-    const questions = stage.holdUp(({ to, message }) => to === LEADER && carries(message, TOMBSTONES));
+    const questions = stage.holdUp(({ to, message }) => to === LEADER && carries(message, 'tombstones'));
     const isRemovableAt = (node: string) => async () => {
       const value = await stage.accepted(node, b);
       return value?.body === null && !hasMarkers(value);
@@ -147,12 +136,8 @@ export async function recordResolvedBetweenCopies(): Promise<void> {
   const values = await restoredAfter(async (stage) => {
     const { cluster, a, b } = stage;
     const cut = await untilCutIsDue(stage);
-    const last = stage.holdUp(
-      ({ message }) => carries(message, RESOLVE) && message[REQUEST_FIELD.call][RESOLVE_FIELD.status] === 'last',
-    );
-    const notices = stage.lose(
-      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
-    );
+    const last = stage.holdUp(({ message }) => carries(message, 'resolve') && message.call.status === 'last');
+    const notices = stage.lose(({ message }) => message.kind === 'decided' && message.resolved.length > 0);
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)], withRecordAt(stage, 'us-2'));
     await stage.until('only the record has its intent', () => last.count > 0);
     const goOn = await untilCopiedExcept(stage, ['us-1'], cut);

@@ -1,9 +1,7 @@
 // Orders of events that random runs seldom reach.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED, type Message, PING, PONG, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import {
   add,
@@ -14,8 +12,7 @@ import {
 } from '../../../packages/server/src/node/strong/transactions/transactions.testing.ts';
 
 const isAbout = (message: Message, key: string): boolean =>
-  carries(message, REGISTER) &&
-  message[REQUEST_FIELD.call][REGISTER_FIELD.keys].some((one) => one.endsWith(`\0${key}`));
+  carries(message, 'register') && message.call.keys.some((one) => one.endsWith(`\0${key}`));
 
 /** The coordinator hears nothing until the others have committed, resolved and forgotten its attempt. */
 export function forgottenCommit(): Promise<void> {
@@ -23,8 +20,8 @@ export function forgottenCommit(): Promise<void> {
     await transact(cluster, 'us-1', [put('a', 1), put('b', 1)]);
     await cluster.settle();
     let isSent = false;
-    cluster.passes = (from, to, [kind]) =>
-      kind === PING || kind === PONG || (to !== 'us-1' && !(isSent && from === 'us-1'));
+    cluster.passes = (from, to, { kind }) =>
+      kind === 'ping' || kind === 'pong' || (to !== 'us-1' && !(isSent && from === 'us-1'));
     const adding = transact(cluster, 'us-1', [add('a', 10), add('b', 10)], { timeoutMs: 30_000 });
     await cluster.time.sleep(100);
     isSent = true;
@@ -40,7 +37,7 @@ export function slowReadOfTheOtherKey(): Promise<void> {
   return inBank(async (cluster) => {
     await transact(cluster, 'us-1', [put('a', 1), put('b', 1)]);
     await cluster.settle();
-    cluster.passes = (from, _to, message) => message[KIND] !== DECIDED && !(from === 'eu-1' && isAbout(message, 'b'));
+    cluster.passes = (from, _to, message) => message.kind !== 'decided' && !(from === 'eu-1' && isAbout(message, 'b'));
     await transact(cluster, 'us-1', [put('a', 2), put('b', 2)]);
     const reading = cluster.get('eu-1', 'a', { in: 'bank', level: 'strong', timeoutMs: 30_000 });
     await cluster.time.sleep(6_000);

@@ -1,9 +1,6 @@
 // Orders of events that need single messages to be lost or held up. The rules are those of docs/internals/transactions.md.
 
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert';
-import { RESOLVE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED, DECIDED_FIELD, REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { codeOf, optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import {
@@ -50,7 +47,7 @@ export function intentAtOneReplica(): Promise<void> {
     stage.lose(({ from, to, message }) => from === 'us-1' && to !== 'us-2' && isAccept(message) && isAbout(message, b));
     transact(cluster, 'us-1', [put(a, 2), put(b, 2)], LONG_TIMEOUT).catch(() => undefined);
     await stage.until('the intents are there', async () => (await hasIntent('ap-1', a)) && hasIntent('us-2', b));
-    stage.lose(({ from, message }) => from === 'us-1' && message[KIND] === REQUEST);
+    stage.lose(({ from, message }) => from === 'us-1' && message.kind === 'request');
     stage.lose(({ from, to, message }) => ['eu-1 us-2', 'ap-1 eu-1'].includes(`${from} ${to}`) && isAbout(message, b));
     let isDeciding = false;
     const retry = stage.holdUp(({ from, message }) => {
@@ -73,7 +70,7 @@ export function writeBesideAnOpenIntent(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.open('eu-1');
-    stage.lose(({ message }) => message[KIND] === DECIDED || carries(message, RESOLVE));
+    stage.lose(({ message }) => message.kind === 'decided' || carries(message, 'resolve'));
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     await stage.until('a has the note', async () => (await stage.accepted('eu-1', a))?.markers?.commitMarkers.length);
     await stage.write('us-1', a, 3);
@@ -107,7 +104,7 @@ export async function markersGoWithoutProposals(): Promise<void> {
       const { cluster, a, b } = stage;
       await stage.open('eu-1');
       await cluster.time.sleep(20_000);
-      if (losesNotices) stage.lose(({ message }) => message[KIND] === DECIDED);
+      if (losesNotices) stage.lose(({ message }) => message.kind === 'decided');
       const markersOf = async (key: string) => (await stage.accepted('eu-1', key))?.markers?.commitMarkers.length;
       await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
       await stage.until('both are resolved', async () => (await markersOf(a)) && markersOf(b));
@@ -125,10 +122,8 @@ export function tidyingWithAnOldCache(): Promise<void> {
     await stage.open('eu-1');
     await stage.write('us-2', b, 1);
     stage.lose(({ to, message }) => to === 'us-2' && (isAbout(message, b) || isChosenNotice(message)));
-    const resolutions = stage.lose(
-      ({ message }) => message[KIND] === DECIDED && message[DECIDED_FIELD.resolved].length > 0,
-    );
-    stage.lose(({ message }) => message[KIND] === DECIDED);
+    const resolutions = stage.lose(({ message }) => message.kind === 'decided' && message.resolved.length > 0);
+    stage.lose(({ message }) => message.kind === 'decided');
     await transact(cluster, 'us-1', [put(a, 2), put(b, 2)]);
     await stage.until('the attempt counts as resolved', () => resolutions.count > 0);
     // This write drops the commit marker of `a`.
@@ -164,7 +159,7 @@ export function snapshotBesideAnUnchosenValue(): Promise<void> {
 export function snapshotAcrossARemoval(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
-    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message[KIND] === REPLICATION_BATCH));
+    stage.lose(({ to, message }) => to === 'ap-1' && (isAbout(message, a) || message.kind === 'replicationBatch'));
     await stage.write('eu-1', a, 1);
     await stage.write('ap-1', b, 2);
     const slow = stage.holdUp(({ from, message }) => from === 'ap-1' && isAbout(message, a));
@@ -184,7 +179,7 @@ export function tombstoneWithTheOnlyNote(): Promise<void> {
   return onStage(async (stage) => {
     const { cluster, a, b } = stage;
     await stage.write('eu-1', a, 1);
-    stage.lose(({ message }) => message[KIND] === DECIDED);
+    stage.lose(({ message }) => message.kind === 'decided');
     await transact(cluster, 'us-1', [put(a, 2), { key: b, action: 'get' }]);
     stage.lose(({ from, message }) => from === 'us-1' && isAbout(message, a));
     await stage.until('b has the note', async () => (await stage.accepted('us-2', b))?.markers?.commitMarkers.length);

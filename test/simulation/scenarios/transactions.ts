@@ -1,8 +1,6 @@
 // Transactions whose messages are held up.
 
 import { deepStrictEqual } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { DECIDED, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { optionsOf } from '../../../packages/server/src/node/cluster.testing.ts';
 import { asks, isAccept } from '../../../packages/server/src/node/strong/registers/register-messages.testing.ts';
 import {
@@ -48,14 +46,14 @@ export function overtakenIntentIsKeptByAFence(): Promise<void> {
     const blind = stage.lose(
       ({ from, to, message }) =>
         from === 'eu-1' &&
-        message[KIND] === REQUEST &&
+        message.kind === 'request' &&
         isAbout(message, a) &&
-        asks(message[REQUEST_FIELD.call], to === 'ap-1' ? 'query' : 'prepare'),
+        asks(message.call, to === 'ap-1' ? 'query' : 'prepare'),
     );
     const transfer = transact(cluster, 'ap-1', [add(a, -10), add(b, 10)], LONG_TIMEOUT);
     await stage.until('b has the intent', async () => (await stage.accepted('eu-1', b))?.markers?.intent);
     const options = optionsOf({ level: 'strong', ...LONG_TIMEOUT });
-    const news = stage.lose(({ message }) => message[KIND] === DECIDED);
+    const news = stage.lose(({ message }) => message.kind === 'decided');
     await cluster.node('eu-1').service.keyValues.edit('bank', b, { kind: 'increment', by: 100 }, options);
     // The notice that the fence is chosen must come before the rejections.
     await cluster.time.sleep(10);

@@ -1,7 +1,6 @@
 // Changes at a time when a watcher, or a read that waits, is not listening.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
 import type { LongPollOptions } from '@meridian/server/node/service/watch';
 import {
   codeOf,
@@ -84,8 +83,8 @@ export function replicaLagsWhenReadBeginsToWait(): Promise<void> {
     for (const key of KEYS) {
       await cluster.settle();
       const beganAtMs = time.nowMs;
-      cluster.passes = (from, _to, [kind]) =>
-        from !== 'us-1' || (kind !== REPLICATION_BATCH && kind !== REQUEST) || time.nowMs > beganAtMs + 300;
+      cluster.passes = (from, _to, { kind }) =>
+        from !== 'us-1' || (kind !== 'replicationBatch' && kind !== 'request') || time.nowMs > beganAtMs + 300;
       const written = codeOf(cluster.put('us-1', key, 'value', { in: 'double' }));
       await time.sleep(50);
       await cluster.node('us-2').service.watches.readWhenChanged('double', key, waiting, optionsOf());

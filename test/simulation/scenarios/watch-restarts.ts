@@ -1,7 +1,6 @@
 // Nodes stop gracefully and restart while a namespace is watched.
 
 import { deepStrictEqual, ok } from 'node:assert';
-import { WATCH } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { restartGracefully, stopGracefully } from '../cluster/graceful-restart.ts';
@@ -83,7 +82,7 @@ export function eventualWatchersOutlastRollingRestart(): Promise<void> {
 async function regionsReadBy(cluster: TestCluster, node: string): Promise<ReadonlySet<string>> {
   const regions = new Set<string>();
   cluster.passes = (from, to, message) => {
-    if (from === node && carries(message, WATCH)) regions.add(cluster.member(to).region);
+    if (from === node && carries(message, 'watch')) regions.add(cluster.member(to).region);
     return true;
   };
   await cluster.time.sleep(1_000);

@@ -1,7 +1,6 @@
 // A watcher moves away from sources that lack some writes. It must get these from its new sources.
 
 import { deepStrictEqual } from 'node:assert';
-import { DIGESTS } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, KEYS, withoutStream } from './staging.testing.ts';
@@ -58,7 +57,7 @@ export function watcherLeavesSourceBeforeComparison(): Promise<void> {
     cluster.split('ap-1', 'us-1');
     await cluster.put('ap-1', 'key', 'value', { level: 'quorum' });
     cluster.wipe('ap-1');
-    cluster.passes = (from, to, message) => ![from, to].includes('us-1') || !carries(message, DIGESTS);
+    cluster.passes = (from, to, message) => ![from, to].includes('us-1') || !carries(message, 'digests');
     cluster.heal();
     await cluster.start('ap-1');
     await cluster.settle();

@@ -1,8 +1,6 @@
 // Situations that are too rare in the random runs.
 
 import { deepStrictEqual } from 'node:assert';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { FRAGMENT } from '@meridian/core/protocol/messages';
 import type { KeyReadResult } from '@meridian/server/node/service/key-values';
 import type { WatchEvent } from '@meridian/server/node/service/watch';
 import {
@@ -176,7 +174,7 @@ function rewriteBeforeExpiry(aheadMs: number): Promise<void> {
     await cluster.time.sleep(1_000);
     const expiresAtMs = follower.events.findLast((event) => event.type === 'put')!.values[0]!.expiresAtMs!;
     // The value that is accepted takes the row out of the index of dead rows, and is never chosen.
-    cluster.passes = (from, _to, message) => from !== 'us-1' || !(isAccept(message) || message[KIND] === FRAGMENT);
+    cluster.passes = (from, _to, message) => from !== 'us-1' || !(isAccept(message) || message.kind === 'fragment');
     await cluster.time.sleep(expiresAtMs - EPOCH_MS - cluster.time.nowMs - aheadMs);
     // It is too large for an offer, so us-1 accepts it without the others.
     const undecided = Buffer.from(new SeededRandom(1).bytes(70_000)).toString('base64');

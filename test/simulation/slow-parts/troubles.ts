@@ -1,6 +1,7 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
 import type { Message } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import type { TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import type { SeededRandom } from '../ports/seeded-random.ts';
 
@@ -157,7 +158,7 @@ function flappingLinks(random: SeededRandom): Trouble {
 export function dropMessagesOver(bytes: number): (cluster: TestCluster, part: Part) => () => void {
   return (cluster, part) =>
     holding(cluster, part, (link, message) => {
-      if (messageBytes(message) <= bytes) return undefined;
+      if (messageBytes(encodeMessage(message)) <= bytes) return undefined;
       const { network } = cluster.simulated;
       const connection = network.link(...link);
       return cluster.time.sleep(3_000).then(() => {

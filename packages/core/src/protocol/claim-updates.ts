@@ -1,7 +1,6 @@
 import type { Sequence, StoreId } from '../base/ids.ts';
 import { EMPTY_VECTOR, type VersionVector } from '../record/causality/version-vector.ts';
-import type { WireVector } from './message-fields.ts';
-import { vectorFromWireOrReuse } from './vector-entries.ts';
+import { type VectorEntries, vectorOrReuse } from './fields.ts';
 
 /**
  * The message in which a store periodically sends its claims (replication watermarks) to a peer. It is a delta, because there can
@@ -17,7 +16,7 @@ export interface ClaimUpdate {
   readonly number: number;
   /** The number of the earlier update to which `changes` apply. 0 means a full update, with every claim in `all`. */
   readonly since: number;
-  readonly all: WireVector;
+  readonly all: VectorEntries;
   /** The changed claims as a flat list of pairs: index in the last full list, then the new sequence. */
   readonly changes: readonly number[];
 }
@@ -30,7 +29,7 @@ export class SentClaims {
    * full list again, because deltas refer to store ids by their index.
    */
   #fullListNumber = 0;
-  #claims: WireVector = [];
+  #claims: VectorEntries = [];
   /** For each claim, the number of the update in which it changed last. */
   #lastChangeNumbers: number[] = [];
 
@@ -89,7 +88,7 @@ export function applyClaimUpdate(
     return {
       number,
       storeIds: all.map(([id]) => id),
-      claims: vectorFromWireOrReuse(received?.claims ?? EMPTY_VECTOR, all),
+      claims: vectorOrReuse(received?.claims ?? EMPTY_VECTOR, all),
     };
   if (!received || received.number < since || received.number > number) return undefined;
   if (changes.length === 0) return received;

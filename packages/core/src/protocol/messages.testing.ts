@@ -1,12 +1,18 @@
 import type { Call, CallKind } from './calls.ts';
-import { KIND } from './message-fields.ts';
-import { type Message, REQUEST, REQUEST_FIELD, type Request } from './messages.ts';
+import type { Message } from './messages.ts';
+import { decodeMessage, type WireMessage } from './wire.ts';
 
-type RequestWith<Kind extends CallKind> = Request & {
-  readonly [REQUEST_FIELD.call]: Extract<Call, { readonly [KIND]: Kind }>;
-};
+/** Whether a message is a request with a call of this kind. */
+export function carries<Kind extends CallKind>(
+  message: Message,
+  kind: Kind,
+): message is Message<'request'> & { readonly call: Call<Kind> } {
+  return message.kind === 'request' && message.call.kind === kind;
+}
 
-/** Whether a message is a REQUEST with a call of this kind. */
-export function carries<Kind extends CallKind>(message: Message, kind: Kind): message is RequestWith<Kind> {
-  return message[KIND] === REQUEST && message[REQUEST_FIELD.call][KIND] === kind;
+/** Decodes a message that a node of this release has sent. */
+export function decoded(wire: WireMessage): Message {
+  const message = decodeMessage(wire);
+  if (!message) throw new Error(`the message ${wire[0]} is unknown`);
+  return message;
 }

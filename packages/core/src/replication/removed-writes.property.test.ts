@@ -5,7 +5,6 @@ import { ALL_PARTITIONS, type Partition } from '../cluster/placement/partition.t
 import { descends } from '../record/causality/version-vector.ts';
 import {
   decodeScope,
-  encodedScope,
   encodeScope,
   mergeRemovedWrites,
   type RemovedWrites,
@@ -58,7 +57,8 @@ describe('the summary of removed records', () => {
 
   it.each([1, 100, 1024])('encodes %i partitions of a store in at most 257 characters', (count) => {
     const summary = mergeRemovedWrites(ALL_PARTITIONS.slice(-count).map((partition) => at(partition, { a: 1 })));
-    expect(encodedScope.check(summary.scope && encodeScope(summary.scope))).toBe(true);
+    const [, partitions] = encodeScope(summary.scope!);
+    expect(partitions.map(([, text]) => text.length <= 257)).toEqual([true]);
     expect(stored(summary)).toEqual(summary);
   });
 });

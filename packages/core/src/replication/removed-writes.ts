@@ -1,6 +1,5 @@
 import { PARTITION_BY, type PartitionBy } from '../base/hash-tag.ts';
 import type { StoreId } from '../base/ids.ts';
-import { list, text, tuple, type ValueOf } from '../base/shape.ts';
 import { PARTITIONS, type Partition } from '../cluster/placement/partition.ts';
 import { join, type VersionVector } from '../record/causality/version-vector.ts';
 
@@ -59,14 +58,10 @@ export function mergeRemovedWrites(summaries: readonly RemovedWrites[]): Removed
 
 /** A hexadecimal bitmap starts with this character. The alternative form, a list of partitions, has two base-32 digits per partition. */
 const BITMAP_MARK = '#';
-const BITMAP_LENGTH_MAX = BITMAP_MARK.length + PARTITIONS / 4;
+export const ENCODED_PARTITIONS_LENGTH_MAX = BITMAP_MARK.length + PARTITIONS / 4;
 
-/** The schema of an encoded scope, used in a store's metadata and between nodes. The numbers are maximum lengths. */
-export const encodedScope = tuple(
-  { by: text<PartitionBy>(16) },
-  { partitions: list(tuple({ storeId: text<StoreId>(220) }, { partitions: text(BITMAP_LENGTH_MAX) }), 4096) },
-);
-export type EncodedScope = ValueOf<typeof encodedScope>;
+/** A scope as it is stored in a store's metadata, and sent between nodes. */
+export type EncodedScope = readonly [by: PartitionBy, partitions: readonly (readonly [StoreId, string])[]];
 
 export function encodeScope({ by, partitions }: RemovalScope): EncodedScope {
   return [by, [...partitions].map(([id, bits]) => [id, encodePartitions(bits)] as const)];

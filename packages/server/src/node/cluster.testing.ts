@@ -2,6 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import type { NodeName, RegionName, StoreName } from '@meridian/core/base/ids';
 import type { Layout, LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Message } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
 import { type Member, ownDisk } from '../../../../test/simulation/cluster/member.ts';
 import { SimulatedCluster } from '../../../../test/simulation/cluster/simulated-cluster.ts';
 import { Trace } from '../../../../test/simulation/cluster/trace.ts';
@@ -27,11 +28,14 @@ const decoder = new TextDecoder();
 /** Whether a message is delivered. Otherwise it is lost, and nobody is notified. */
 export type Passes = (from: string, to: string, message: Message) => boolean;
 
+/** While this is in place, no message is decoded for it. */
+const ALL_PASS: Passes = () => true;
+
 /** A cluster of real nodes on simulated adapters, with the actions that tests need. */
 export class TestCluster {
   readonly time: VirtualTime;
   readonly simulated: SimulatedCluster;
-  passes: Passes = () => true;
+  passes = ALL_PASS;
 
   constructor(regions: Regions, random = new SeededRandom(1), time = new VirtualTime()) {
     this.time = time;
@@ -39,7 +43,9 @@ export class TestCluster {
     const { network } = this.simulated;
     const send = network.send.bind(network);
     network.send = (from, to, message) =>
-      network.link(from, to).isUp && !this.passes(from, to, message) ? true : send(from, to, message);
+      this.passes !== ALL_PASS && network.link(from, to).isUp && !this.passes(from, to, decoded(message))
+        ? true
+        : send(from, to, message);
   }
 
   member(node: string): Member {

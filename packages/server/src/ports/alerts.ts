@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { AnnouncedAlerts } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedAlerts } from '@meridian/core/protocol/ping';
 
 /** The alert state that nodes exchange in their pings. */
 export interface AlertGossip {

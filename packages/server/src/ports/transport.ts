@@ -1,5 +1,5 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 
 /** A node that the transport connects to. */
 export interface TransportNode {
@@ -39,9 +39,9 @@ export type Lane = 'urgent' | 'direct' | 'bulk';
 
 /** Turns a message into bytes and back, so that the node can send a large one in fragments. */
 export interface MessageCodec {
-  pack(message: Message): Uint8Array;
+  pack(message: WireMessage): Uint8Array;
   /** The message may keep views on `bytes`. @throws MalformedBytes */
-  unpack(bytes: Uint8Array): Message;
+  unpack(bytes: Uint8Array): WireMessage;
 }
 
 export interface TransportHandler {
@@ -68,7 +68,7 @@ export interface TransportHandler {
    * The messages of one lane arrive in send order. A message may be lost or duplicated. The handler may keep a
    * message's byte arrays.
    */
-  onMessage(from: NodeName, message: Message): void;
+  onMessage(from: NodeName, message: WireMessage): void;
 }
 
 /**
@@ -84,7 +84,7 @@ export interface Transport {
    * Returns `false` and drops the message if the peer is not connected, or `bytesBufferedMax` bytes are already
    * buffered for it. `true` does not guarantee delivery. The default lane is `urgent`.
    */
-  send(to: NodeName, message: Message, lane?: Lane): boolean;
+  send(to: NodeName, message: WireMessage, lane?: Lane): boolean;
   isUp(node: NodeName): boolean;
   /** The third node that relays the connection to `node` while there is no direct link. */
   relayTo(node: NodeName): NodeName | undefined;

@@ -23,11 +23,10 @@ import {
   type RegisterState,
   type RegisterValue,
 } from '@meridian/core/consensus/paxos/register';
-import { REGISTER, type RegisterCall, type RegisterResult, registerResult } from '@meridian/core/protocol/calls';
-import { EXTRA, knownValues, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, REQUEST_FIELD, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { decodeResult } from '@meridian/core/protocol/wire';
 import { readFloorForKey } from '@meridian/server/node/store/metadata/register-floors';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
 import { isWhole, type Member } from '../../cluster/member.ts';
@@ -68,7 +67,7 @@ const decoder = new TextDecoder();
 export class RegisterOracle {
   readonly #registers = new Map<RecordKey, KnownRegister>();
   readonly #heights = new WeakMap<object, Map<RecordKey, Heights>>();
-  readonly #asked = new Map<string, RegisterCall>();
+  readonly #asked = new Map<string, Call<'register'>>();
   /** The holders of a key. Set once the cluster exists. */
   holdersOf: (key: RecordKey) => readonly Member[] = () => [];
   /** The holders by each layout that may be in force. */
@@ -341,28 +340,21 @@ export class RegisterOracle {
 
   /** Invariant 8 for replicas: a promise or acceptance is on disk before the reply is sent. */
   inspect(from: Member, to: NodeName, message: Message): void {
-    if (carries(message, REGISTER)) {
+    if (carries(message, 'register')) {
       // An accept that travels as a delta cannot be read without its base.
-      if (readExtraField(message, EXTRA.knownValues, knownValues)?.some(([, isDelta]) => isDelta)) return;
-      this.#asked.set(`${from.name} ${message[REQUEST_FIELD.id]}`, message[REQUEST_FIELD.call]);
+      if (message.call.knownValues?.some(({ isDelta }) => isDelta)) return;
+      this.#asked.set(`${from.name} ${message.id}`, message.call);
       return;
     }
-    if (message[KIND] !== RESPONSE || message[RESPONSE_FIELD.failure] !== null) return;
-    const asked = this.#asked.get(`${to} ${message[RESPONSE_FIELD.id]}`);
-    this.#asked.delete(`${to} ${message[RESPONSE_FIELD.id]}`);
+    if (message.kind !== 'response' || message.failure !== null) return;
+    const asked = this.#asked.get(`${to} ${message.id}`);
+    this.#asked.delete(`${to} ${message.id}`);
+    if (!asked) return;
+    const result = decodeResult('register', message.result);
     // `lossy-calls` sends replies late. One from a disk that was lost meanwhile says nothing about the new disk.
-    if (
-      !asked ||
-      (from.process &&
-        (message[RESPONSE_FIELD.result] as RegisterResult)[registerResult.field.storeId] !== from.process.store.id)
-    )
-      return;
-    const [, keys, bytes] = asked;
-    const questions = decodeQuestions(bytes, keys.length);
-    const replies = decodeReplies(
-      (message[RESPONSE_FIELD.result] as RegisterResult)[registerResult.field.replies],
-      questions,
-    );
+    if (from.process && result.storeId !== from.process.store.id) return;
+    const { keys, questions } = asked;
+    const replies = decodeReplies(result.replies, decodeQuestions(questions, keys.length));
     keys.forEach((key, at) => {
       const reply = replies[at];
       if (reply && isFollowed(key)) this.#checkReply(from, key, reply);

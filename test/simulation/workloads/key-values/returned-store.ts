@@ -1,9 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
-import { MERGE, REGISTER } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, REQUEST } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import type { RequestOptions } from '@meridian/server/node/service/request';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -54,7 +52,7 @@ export async function checkReturnedStore(
 
   // What the store asks is lost, and what others tell it. So it does not learn that it was retired.
   const isNews = (from: NodeName, to: NodeName, message: Message) =>
-    message[KIND] === REQUEST && (isLost(from) || (isLost(to) && carries(message, MERGE)));
+    message.kind === 'request' && (isLost(from) || (isLost(to) && carries(message, 'merge')));
   network.isLost = isNews;
   network.heal();
   await time.sleep(CONNECTED_MS);
@@ -64,7 +62,7 @@ export async function checkReturnedStore(
   );
   const silent = members.filter(({ storeName }) => !answering.includes(storeName)).map(({ name }) => name);
   network.isLost = (from, to, message) =>
-    isNews(from, to, message) || (silent.includes(to) && carries(message, REGISTER));
+    isNews(from, to, message) || (silent.includes(to) && carries(message, 'register'));
   for (let reads = 0; reads < READS; reads++) {
     const values = await valuesOf(async () => node.service.keyValues.get(NAMESPACE.name, KEY, options));
     if (values > 0)

@@ -1,8 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { deltaRows, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND, type WireRows } from '@meridian/core/protocol/message-fields';
-import { type Message, REPLICATION_BATCH, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
+import type { WireRows } from '@meridian/core/protocol/fields';
+import type { Message } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { xxh3Hashes } from '@meridian/server/adapters/system/xxh3-hashes';
 import { InvariantBroken } from '../../cluster/invariant-broken.ts';
@@ -95,7 +94,7 @@ export class KeyValueWorkload implements Workload {
     const origin = this.#run.cluster.members.find(({ name }) => name === from);
     if (!origin) return;
     try {
-      if (message[KIND] === REPLICATION_BATCH)
+      if (message.kind === 'replicationBatch')
         for (const [key, bytes] of wholeRowsOf(message)) this.#oracle.checkShipped(origin, key, bytes);
       else this.#oracle.registers.inspect(origin, to, message);
     } catch (error) {
@@ -266,7 +265,6 @@ export class KeyValueWorkload implements Workload {
 }
 
 /** A delta cannot be read without its base. */
-function wholeRowsOf(batch: ReplicationBatch): WireRows {
-  const deltas = readExtraField(batch, EXTRA.deltas, deltaRows) ?? [];
-  return rowsOf(batch).filter((_row, at) => !deltas.some(([index]) => index === at));
+function wholeRowsOf({ rows, deltas = [] }: Message<'replicationBatch'>): WireRows {
+  return rows.filter((_row, at) => !deltas.some(({ rowIndex }) => rowIndex === at));
 }

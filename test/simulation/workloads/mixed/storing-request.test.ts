@@ -1,6 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { WRITE } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { StoreFailedError } from '@meridian/server/ports/store';
 import { expect, it } from 'vitest';
 import { isWhole } from '../../cluster/member.ts';
@@ -40,8 +40,10 @@ it('judges updates that the nodes of a database forward to each other during its
       (cluster.member('us-1').disk as SimulatedServer).failOver();
       // What the nodes forward to each other arrives only after the bootstrap.
       cluster.passes = (from, to, message) => {
-        if (!carries(message, WRITE) || isWhole(cluster.member(to))) return true;
-        cluster.time.at(10, () => cluster.simulated.network.send(from as NodeName, to as NodeName, message));
+        if (!carries(message, 'write') || isWhole(cluster.member(to))) return true;
+        cluster.time.at(10, () =>
+          cluster.simulated.network.send(from as NodeName, to as NodeName, encodeMessage(message)),
+        );
         return false;
       };
       await client.twins('HSETNX b 2');

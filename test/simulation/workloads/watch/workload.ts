@@ -1,6 +1,4 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN } from '@meridian/core/protocol/messages';
 import { isAccept } from '@meridian/server/node/strong/registers/register-messages.testing';
 import { type Member, ownDisk } from '../../cluster/member.ts';
 import { ALL_NAMESPACES, type SimulatedNamespace } from '../../cluster/targets.ts';
@@ -115,7 +113,7 @@ export class WatchWorkload implements Workload {
     await time.sleep(10_000);
     this.#run.tell(`${missing.name} misses a write of ${proposer.name}, whose disk then fails`);
     if (this.#losesSilently)
-      network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || message[KIND] === CHOSEN);
+      network.isLost = (_from, to, message) => to === missing.name && (isAccept(message) || message.kind === 'chosen');
     else network.cut(proposer.name, missing.name);
     await this.#write(proposer, 'a/1');
     ownDisk(proposer).failureShare = this.#random.chance(0.8) ? 1 : 0;

@@ -1,6 +1,6 @@
 import { constants, zstdCompressSync } from 'node:zlib';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { RESPONSE_FIELD } from '@meridian/core/protocol/messages';
+import { decodeIfKind } from '@meridian/core/protocol/wire';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
@@ -26,7 +26,8 @@ it('compresses what it sends to another region, also messages larger than a bloc
   await until(() => b.listener.messages.length === 20);
   expect(b.listener.messages.map(({ message }) => idOf(message))).toEqual(Array.from({ length: 20 }, (_, id) => id));
   // A `slice` of a Buffer is no copy.
-  for (const { message } of b.listener.messages) expect(message[RESPONSE_FIELD.result]).not.toBeInstanceOf(Buffer);
+  for (const { message } of b.listener.messages)
+    expect(decodeIfKind('response', message)?.result).not.toBeInstanceOf(Buffer);
   const { links, bytesOut } = a.transport.metrics();
   const { bytesWritten, bytesSaved } = links.get(B) as LinkMetrics;
   expect(bytesSaved).toBeGreaterThan(0);

@@ -1,8 +1,9 @@
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import { type Message, RESPONSE, UNFOLLOW } from '@meridian/core/protocol/messages';
+import { MESSAGES } from '@meridian/core/protocol/messages';
 import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
+import { carrying } from '../../../../../test/conformance/transport.ts';
 import { FRAME_HEADER_BYTES, packLarge, packSmall, SMALL_BYTES_MAX, unpackMessage } from './message-codec.ts';
 import { isPlainMessage } from './message-scan.ts';
 import { messageBytesAtMost } from './message-size.ts';
@@ -20,7 +21,7 @@ const { tree: bodies } = fc.letrec((tie) => ({
     fc.constantFrom(null, true, false),
   ),
 }));
-const messages = fc.tuple(fc.nat(), bodies).map(([id, body]): Message => [RESPONSE, id, null, body]);
+const messages = fc.tuple(fc.nat(), bodies).map(([id, body]) => carrying(id, body));
 const free = new Packr({ useRecords: false });
 const typed = new Packr({ useRecords: false, moreTypes: true, structuredClone: true });
 
@@ -67,7 +68,7 @@ describe('messages as bytes', () => {
 
   it('have one buffer of the estimated size if they are large', () => {
     const body = Array.from({ length: 40 }, (_, at) => new Uint8Array(SMALL_BYTES_MAX).fill(at));
-    const message: Message = [RESPONSE, 1, null, body];
+    const message = carrying(1, body);
     const atMost = messageBytesAtMost(message);
     const frame = packLarge(message, atMost);
     expect(frame.buffer.byteLength - atMost).toBeLessThan(8 * 1024);
@@ -150,13 +151,13 @@ describe('the scan before the decoder', () => {
         // Very rarely, the random bytes are a valid message.
         expect(['taken', 'refused']).toContain(outcomeOf(bytes, isOwned));
       }),
-      { numRuns: 30_000, examples: [[Uint8Array.of(0x94, UNFOLLOW, 0xa1, 0x61, 0xa1, 0x62, 1), true]] },
+      { numRuns: 30_000, examples: [[Uint8Array.of(0x94, MESSAGES.unfollow.number, 0xa1, 0x61, 0xa1, 0x62, 1), true]] },
     );
     expect(passed).toBeGreaterThan(50);
   });
 
   it('quotes no bytes in its errors', () => {
-    const packed = free.pack([RESPONSE, 'a secret', 'another secret']);
+    const packed = free.pack(['a secret', 'another secret']);
     expect(() => unpackMessage(packed, 0, packed.length, true)).toThrow(MalformedBytes);
     try {
       unpackMessage(packed, 0, packed.length, true);

@@ -1,7 +1,7 @@
 // Encodes and decodes the messages between nodes with msgpack.
 
 import { MalformedBytes } from '@meridian/core/base/bytes';
-import { checkMessage, type Message } from '@meridian/core/protocol/messages';
+import { checkWireMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import { Packr, RESERVE_START_SPACE, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import type { MessageCodec } from '../../ports/transport.ts';
 import { isPlainMessage } from './message-scan.ts';
@@ -27,14 +27,14 @@ packr.useBuffer(scratch);
 export const SMALL_BYTES_MAX = 16 * 1024;
 
 /** Returns the message's bytes without a header. Copy them: the next call into this module overwrites them. */
-export function packSmall(message: Message): Uint8Array {
+export function packSmall(message: WireMessage): Uint8Array {
   return packr.pack(message, RESET_BUFFER_MODE);
 }
 
 /**
  * Returns a whole frame in a buffer of its own, copying the message once. `bytesAtMost` is an upper bound on its size.
  */
-export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
+export function packLarge(message: WireMessage, bytesAtMost: number): Uint8Array {
   packr.useBuffer(Buffer.allocUnsafeSlow(bytesAtMost + FRAME_HEADER_BYTES + SLACK_BYTES));
   try {
     // msgpackr takes the number of bytes to leave free at the start in the low bits of this flag.
@@ -51,7 +51,7 @@ export function packLarge(message: Message, bytesAtMost: number): Uint8Array {
  * `bytes`. Otherwise they are copies, because a view would keep a whole chunk with other frames in memory.
  * @throws MalformedBytes if the bytes are not a message. The error contains none of the bytes.
  */
-export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): Message {
+export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwned: boolean): WireMessage {
   if (!isPlainMessage(bytes, from, to)) throw new MalformedBytes('a frame is not a MessagePack array of plain values');
   let value: unknown;
   try {
@@ -61,7 +61,7 @@ export function unpackMessage(bytes: Uint8Array, from: number, to: number, isOwn
   } catch {
     throw new MalformedBytes('a frame is not valid MessagePack');
   }
-  return checkMessage(value);
+  return checkWireMessage(value);
 }
 
 /** Converts single messages, without a frame header. The bytes hold only one message, so `isOwned` is `true`. */

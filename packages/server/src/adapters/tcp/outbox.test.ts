@@ -1,5 +1,6 @@
-import { type Message, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
+import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import { systemClock } from '../system/system-clock.ts';
 import { BlockWriter, decodeBlock } from './blocks.ts';
 import { FrameReader } from './frame-reader.ts';
@@ -30,9 +31,9 @@ class SlowSink {
   }
 }
 
-const message = (id: number, length: number): Message => [RESPONSE, id, null, new Uint8Array(length).fill(id)];
+const message = (id: number, length: number): WireMessage => carrying(id, new Uint8Array(length).fill(id));
 
-function put(outbox: Outbox, sent: Message): void {
+function put(outbox: Outbox, sent: WireMessage): void {
   outbox.put(sent, messageBytesAtMost(sent));
 }
 
@@ -41,7 +42,7 @@ function idsIn(bytes: Uint8Array): unknown[] {
   const ids: unknown[] = [];
   const reader = new FrameReader(
     2 ** 27,
-    (frame, from, to, isOwned) => ids.push(unpackMessage(frame, from, to, isOwned)[RESPONSE_FIELD.id]) > 0,
+    (frame, from, to, isOwned) => ids.push(idOf(unpackMessage(frame, from, to, isOwned))) > 0,
   );
   reader.onBlock = (content, block) => ids.push(idsIn(decodeBlock(content, block))) > 0;
   reader.read(bytes);

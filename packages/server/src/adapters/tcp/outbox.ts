@@ -1,4 +1,4 @@
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { BlockWriter } from './blocks.ts';
 import { FRAME_HEADER_BYTES, packLarge, packSmall, SMALL_BYTES_MAX } from './message-codec.ts';
 import { emptyLinkMetrics, type LinkMetrics } from './metrics.ts';
@@ -54,7 +54,7 @@ export class Outbox {
   }
 
   /** `bytesAtMost` is an upper bound on the message's encoded size. Nothing is sent before `flush`. */
-  put(message: Message, bytesAtMost: number): void {
+  put(message: WireMessage, bytesAtMost: number): void {
     if (bytesAtMost > SMALL_BYTES_MAX) {
       this.#closeChunk();
       const frame = packLarge(message, bytesAtMost);

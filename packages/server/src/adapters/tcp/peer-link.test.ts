@@ -1,4 +1,4 @@
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import type { PeerConnection } from './peer-connection.ts';
@@ -8,7 +8,7 @@ const PURPOSE = { kind: 'main', dialerProcessId: 'one', attemptNumber: 2, relayO
 
 function connection() {
   const sent: number[] = [];
-  const send = (message: Message) => sent.push(idOf(message)) > 0;
+  const send = (message: WireMessage) => sent.push(idOf(message)) > 0;
   return { purpose: PURPOSE, bufferedBytes: 1, send, sent } as unknown as PeerConnection & { sent: number[] };
 }
 

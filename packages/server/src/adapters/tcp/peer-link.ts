@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { Lane } from '../../ports/transport.ts';
 import type { ConnectionPurpose } from './handshake/handshake-frames.ts';
 import { messageBytesAtMost } from './message-size.ts';
@@ -23,7 +23,7 @@ export class PeerLink {
    * Bulk messages queued until the bulk connection opens. If they were sent on the main connection,
    * later bulk messages could overtake them.
    */
-  #queuedBulkMessages: Message[] = [];
+  #queuedBulkMessages: WireMessage[] = [];
   #queuedBulkBytes = 0;
 
   constructor(main: PeerConnection, bytesMax: number) {
@@ -63,7 +63,7 @@ export class PeerLink {
   }
 
   /** The `urgent` lane uses the main connection, and `bulk` the other. Returns whether the message was accepted. */
-  send(message: Message, lane: Lane): boolean {
+  send(message: WireMessage, lane: Lane): boolean {
     if (lane !== 'bulk' || !this.main.purpose) return this.main.send(message, lane === 'direct');
     if (this.#bulk) return this.#bulk.send(message);
     if (this.#queuedBulkBytes >= this.#bytesMax) return false;

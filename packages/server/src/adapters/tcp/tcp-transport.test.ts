@@ -3,7 +3,6 @@
 import { connect, createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { RESPONSE_FIELD } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { Packr } from 'msgpackr';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -306,7 +305,7 @@ describe('the tcp transport', () => {
       await until(() => !b.transport.isUp(A));
       const last = await provedStranger();
       last.socket.write(framed(msgpack.pack(carrying(77))));
-      await until(() => b.listener.messages.some(({ message }) => message[RESPONSE_FIELD.id] === 77));
+      await until(() => b.listener.messages.some(({ message }) => idOf(message) === 77));
       expect(b.listener.messages.every(({ message }) => Array.isArray(message))).toBe(true);
       expect(b.transport.metrics().rejected.garbage).toBeGreaterThan(0);
     });

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import type { Message } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -198,7 +198,7 @@ class TcpNode implements TcpTransport {
     await serverClosed;
   }
 
-  send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
+  send(to: NodeName, message: WireMessage, lane: Lane = 'urgent'): boolean {
     const isAccepted = this.#liveLinks.get(to)?.send(message, lane) ?? false;
     if (!isAccepted) this.#metrics.sendsRejected++;
     return isAccepted;

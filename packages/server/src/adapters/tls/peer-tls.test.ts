@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import type { NodeName } from '@meridian/core/base/ids';
-import { PONG } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { afterAll, afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeptLog, SECRET, TcpNetwork } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority, type Certificate } from '../../../../../test/support/certificates.ts';
@@ -72,7 +72,7 @@ async function startBoth(
 function isUp(a: TcpTransport, b: TcpTransport) {
   let isSent = false;
   return expect.poll(() => {
-    isSent ||= a.send(B, [PONG, 0], 'bulk');
+    isSent ||= a.send(B, encodeMessage({ kind: 'pong', wallMs: 0 }), 'bulk');
     return isSent && a.bufferedBytes(B) === 0 && a.isUp(B) && b.isUp(A);
   });
 }

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { connect as connectTls, createSecureContext, createServer as createTlsServer } from 'node:tls';
-import { RESPONSE } from '@meridian/core/protocol/messages';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { carrying } from '../../../../../test/conformance/transport.ts';
 import { SECRET } from '../../../../../test/conformance/transport-networks.ts';
 import { Authority } from '../../../../../test/support/certificates.ts';
 import type { TcpOptions } from '../tcp/tcp-transport.ts';
@@ -39,7 +39,7 @@ describe('nodes without certificates', () => {
     await once(wire, 'listening');
     const { a, b } = await startBoth({ peers: [{ node: B, host: '', port: (wire.address() as AddressInfo).port }] });
     await until(() => a.transport.isUp(B));
-    for (const lane of ['urgent', 'bulk'] as const) a.transport.send(B, [RESPONSE, 1, null, 'a diagnosis'], lane);
+    for (const lane of ['urgent', 'bulk'] as const) a.transport.send(B, carrying(1, 'a diagnosis'), lane);
     await until(() => b.listener.messages.length === 2);
     const isSeen = (text: string) => Buffer.concat(seen).includes(text);
     expect([isSeen('diagnosis'), isSeen('meridian')]).toEqual([false, false]);

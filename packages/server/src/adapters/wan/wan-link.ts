@@ -1,4 +1,4 @@
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import { messageBytesAtMost } from '../tcp/message-size.ts';
 
@@ -10,7 +10,7 @@ const STEP_MS_MIN = 0.01;
 const DELIVERED_KEPT_MAX = 1_024;
 
 interface DelayedMessage {
-  readonly message: Message;
+  readonly message: WireMessage;
   readonly bytes: number;
   readonly atMs: number;
 }
@@ -22,14 +22,14 @@ interface DelayedMessage {
 export class WanLink {
   readonly #clock: Clock;
   readonly #bytesMax: number;
-  readonly #deliver: (message: Message) => boolean;
+  readonly #deliver: (message: WireMessage) => boolean;
   #queue: (DelayedMessage | undefined)[] = [];
   #head = 0;
   #bytes = 0;
   #cancelTimer: CancelTimer | undefined;
 
   /** `deliver` returns whether the message was accepted. A rejected message is retried. */
-  constructor(clock: Clock, bytesMax: number, deliver: (message: Message) => boolean) {
+  constructor(clock: Clock, bytesMax: number, deliver: (message: WireMessage) => boolean) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.#deliver = deliver;
@@ -40,7 +40,7 @@ export class WanLink {
   }
 
   /** @returns `false` if `bytesMax` bytes are already in flight. */
-  send(message: Message, delayMs: number): boolean {
+  send(message: WireMessage, delayMs: number): boolean {
     const last = this.#queue.at(-1);
     if (this.#bytes >= this.#bytesMax) return false;
     const bytes = messageBytesAtMost(message);

@@ -1,5 +1,5 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { carrying, idOf } from '../../../../../test/conformance/transport.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -46,7 +46,7 @@ class HandClock implements Clock {
 class Below implements Transport {
   handler!: TransportHandler;
   readonly sent: { readonly to: NodeName; readonly id: number; readonly atMs: number }[] = [];
-  last: Message | undefined;
+  last: WireMessage | undefined;
   readonly up = new Set<NodeName>();
   isFull = false;
   readonly #clock: Clock;
@@ -61,7 +61,7 @@ class Below implements Transport {
     for (const node of [...this.up]) this.lower(node);
     return Promise.resolve();
   }
-  send(to: NodeName, message: Message): boolean {
+  send(to: NodeName, message: WireMessage): boolean {
     if (this.isFull || !this.up.has(to)) return false;
     this.sent.push({ to, id: idOf(message), atMs: this.#clock.monotonicMs() });
     this.last = message;
@@ -215,7 +215,7 @@ describe('the wan transport', () => {
     wan.apply({ split: [['us', 'eu']] });
     expect(wan.apply({ split: [['eu', 'ap']], everywhere: true })).toBeUndefined();
     expect(below.sent.map(({ to }) => to)).toEqual([EU, AP, US2]);
-    const change = below.last as Message;
+    const change = below.last as WireMessage;
     wan.apply({ heal: true });
     told.length = 0;
     below.handler.onMessage(EU, change);

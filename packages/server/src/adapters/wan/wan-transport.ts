@@ -1,9 +1,7 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
 import { mayRelay } from '@meridian/core/cluster/placement/relays';
-import { changedLinks, EXTRA, readExtraField, withExtras } from '@meridian/core/protocol/extra-fields';
 import { messageBytes } from '@meridian/core/protocol/message-bytes';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, PONG, type Pong } from '@meridian/core/protocol/messages';
+import { decodeIfKind, encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
@@ -93,7 +91,7 @@ export class WanTransport implements Transport {
       onMessage: (from, message) => {
         // A pong (the response to a ping) may carry a change of the simulated links that was requested at another node
         // (see `apply`).
-        const links = message[KIND] === PONG ? readExtraField(message, EXTRA.links, changedLinks) : undefined;
+        const links = decodeIfKind('pong', message)?.changedLinks;
         if (links !== undefined) this.#applyLocally(JSON.parse(links));
         else if (this.#canReceiveFrom(from)) handler.onMessage(from, message);
       },
@@ -105,7 +103,7 @@ export class WanTransport implements Transport {
     return this.#inner.stop();
   }
 
-  send(to: NodeName, message: Message, lane: Lane = 'urgent'): boolean {
+  send(to: NodeName, message: WireMessage, lane: Lane = 'urgent'): boolean {
     if (!this.#reportedUp.has(to)) return false;
     const region = this.#regionOf(to);
     if (this.#network.isCutOneWay(this.#network.region, region)) return true;
@@ -177,8 +175,7 @@ export class WanTransport implements Transport {
     const problem = this.#applyLocally(everywhere ? links : change);
     if (problem !== undefined || !everywhere) return problem;
     // The change travels as an extra field of a pong, on the real transport, so that no simulated failure can block it.
-    const pong: Pong = [PONG, 0];
-    const message = withExtras(pong, [[EXTRA.links, JSON.stringify(links)]]);
+    const message = encodeMessage({ kind: 'pong', wallMs: 0, changedLinks: JSON.stringify(links) });
     for (const node of this.#connectedVersions.keys()) this.#inner.send(node, message);
     return undefined;
   }
@@ -220,7 +217,7 @@ export class WanTransport implements Transport {
     });
   }
 
-  #delayMs(to: NodeName, message: Message): number {
+  #delayMs(to: NodeName, message: WireMessage): number {
     const [region, via] = [this.#regionOf(to), this.#relayByPeer.get(to)];
     const nextHopRegion = via ? this.#regionOf(via) : region;
     const rttMs = this.#network.rttMs(nextHopRegion) + (via ? this.#network.rttMs(region, nextHopRegion) : 0);
@@ -234,7 +231,7 @@ export class WanTransport implements Transport {
   }
 
   /** The time until the last byte of the message has been sent. */
-  #queueMs(nextHopRegion: RegionName, mbit: number, message: Message): number {
+  #queueMs(nextHopRegion: RegionName, mbit: number, message: WireMessage): number {
     if (mbit === Number.POSITIVE_INFINITY) return 0;
     const nowMs = this.#options.clock.monotonicMs();
     const freeAtMs =
@@ -291,7 +288,7 @@ export class WanTransport implements Transport {
    * Passes a delayed message to the real transport. Returns false if it must be retried because that transport's buffer
    * is full. A message that is rejected although nothing is buffered would be rejected forever, so it is dropped.
    */
-  #deliver(node: NodeName, message: Message, lane: Lane): boolean {
+  #deliver(node: NodeName, message: WireMessage, lane: Lane): boolean {
     return this.#inner.send(node, message, lane) || !this.#inner.isUp(node) || this.#inner.bufferedBytes(node) === 0;
   }
 

@@ -2,7 +2,7 @@
 
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { DESCRIBED_VALUES_MAX } from '@meridian/core/protocol/calls';
+import { DESCRIBED_VALUES_MAX } from '@meridian/core/protocol/calls/operations';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
 import { type InspectedValue, PREVIEW_BYTES_MAX } from '../../node/service/inspection.ts';

@@ -10,7 +10,7 @@ import { fromApi } from '@meridian/core/cluster/placement/namespace-settings';
 import { decodeRestoredMetadata, VERSION_BASE_MAX } from '@meridian/core/consensus/codec/past-codec';
 import type { RestoredMetadata } from '@meridian/core/consensus/paxos/restored-requests';
 import { IDEMPOTENCY_RECORD_PREFIX } from '@meridian/core/consensus/transactions/idempotency-records';
-import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
+import { vectorOf } from '@meridian/core/protocol/fields';
 import { TIME_MS_MAX } from '@meridian/core/record/causality/hybrid-clock';
 import { type Static, Type } from 'typebox';
 import { checkKey } from '../../admission/check-key.ts';
@@ -189,7 +189,7 @@ function* decodeRecords(
       key,
       values: decodedValues,
       past: past === undefined ? undefined : parseRegisterPast(past, at),
-      includes: includes && vectorFromWire(Object.entries(includes) as [StoreId, Sequence][]),
+      includes: includes && vectorOf(Object.entries(includes) as [StoreId, Sequence][]),
     });
   }
   return decodedRecords;

@@ -8,8 +8,6 @@ import {
   NO_ACCESS_DEFINITION,
   type StoredToken,
 } from '@meridian/core/cluster/definitions/access-definition';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { sha256 } from '../../adapters/system/sha256.ts';
@@ -196,7 +194,7 @@ describe('a token that a node does not know', () => {
     onClosed(async (cluster) => {
       let questions = 0;
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1' && message[KIND] === REQUEST) questions++;
+        if (from === 'us-1' && message.kind === 'request') questions++;
         return true;
       };
       const responses = Array.from({ length: 500 }, () => identify(cluster, 'us-1', UNKNOWN));

@@ -1,9 +1,6 @@
 // @module-tag ci
 
 import type { StoreId } from '@meridian/core/base/ids';
-import { MERGE, STATUS } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -49,7 +46,7 @@ describe('an import of records', () => {
   it('fails if no replica has the records on disk', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('near', { placement: { us: 1 } }, optionsOf());
-      cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, MERGE));
+      cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, 'merge'));
       const records = keys.map((key, at) => record(key, GONE, at + 1, { namespace: 'near' }));
       expect(await codeOf(cluster.node('us-1').service.recordImport.importRecords(records, optionsOf()))).toBe(
         'OUTCOME_UNKNOWN',
@@ -100,7 +97,7 @@ describe('an import of records', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let asked = 0;
       cluster.passes = (_from, _to, message) => {
-        if (carries(message, STATUS)) asked += 1;
+        if (carries(message, 'status')) asked += 1;
         return true;
       };
       const store = cluster.storeId('eu-1');
@@ -116,7 +113,7 @@ describe('an import of records', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('ap-1');
       await cluster.settle();
-      cluster.passes = (_from, to, message) => !(to === 'eu-1' && carries(message, MERGE));
+      cluster.passes = (_from, to, message) => !(to === 'eu-1' && carries(message, 'merge'));
       const records = keys.map((key, at) => record(key, GONE, at + 1));
       expect(await cluster.node('us-1').service.recordImport.importRecords(records, optionsOf())).toMatchObject({
         applied: keys.length,
@@ -150,7 +147,7 @@ describe('an import of records', () => {
       let merges = 0;
       let late: Promise<unknown> | undefined;
       cluster.passes = (_from, to, message) => {
-        if (to !== 'eu-1' || !carries(message, MERGE)) return true;
+        if (to !== 'eu-1' || !carries(message, 'merge')) return true;
         merges += 1;
         if (merges === 2)
           late = cluster
@@ -198,7 +195,7 @@ describe('an import of records', () => {
     onCluster({ us: 1, eu: { sharing: 2 }, ap: 1 }, async (cluster) => {
       // Other nodes do not receive what eu-2 writes, even if eu-1 finds some of it in the database.
       cluster.passes = (from, _to, message) =>
-        from === 'eu-2' ? message[KIND] === RESPONSE : message[KIND] !== REPLICATION_BATCH;
+        from === 'eu-2' ? message.kind === 'response' : message.kind !== 'replicationBatch';
       for (const key of keys) await cluster.put('eu-2', key, 'x');
       const { changes } = await cluster.node('eu-2').service.changeFeed.after(0, 100, 'default');
       const response = await cluster.node(at).service.recordImport.importRecords(

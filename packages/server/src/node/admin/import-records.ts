@@ -10,7 +10,6 @@ import {
   storeNameOf,
 } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { STATUS, statusResult } from '@meridian/core/protocol/calls';
 import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
@@ -194,11 +193,11 @@ export class RecordImport implements ImportService {
     // Ask all live nodes of the store, because nodes that share a store may know different sequences.
     const nodes = peers.nodesOf(peer.storeName).filter((node) => node === peer || peers.isLive(node));
     const responses = await Promise.allSettled(
-      nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, [STATUS], statusResult)),
+      nodes.map(({ node }) => calls.call(node, options.requestId, options.timeoutMs, { kind: 'status' })),
     );
     const sequences = responses
       .filter((response) => response.status === 'fulfilled')
-      .map(({ value }) => value[statusResult.field.sequence]);
+      .map(({ value }) => value.sequence);
     if (sequences.length === 0) throw unreachableError;
     return Math.max(...sequences) as Sequence;
   }

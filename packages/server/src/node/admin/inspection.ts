@@ -3,8 +3,9 @@ import { withReplicaStates } from '@meridian/core/base/replica-states';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { isPlaceholder } from '@meridian/core/consensus/paxos/register';
-import { DESCRIBE, DESCRIBED_VALUES_MAX, type DescribeResult, describeResult } from '@meridian/core/protocol/calls';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Result } from '@meridian/core/protocol/calls';
+import { DESCRIBED_VALUES_MAX } from '@meridian/core/protocol/calls/operations';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { EMPTY_RECORD } from '@meridian/core/record/entries/record';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
@@ -30,15 +31,14 @@ type Dependencies = ValueReader & Pick<NodeContext, 'calls' | 'catalog' | 'clock
 
 /** How long to wait for a replica. It is short, so that an unreachable one does not delay the others' responses. */
 const WAIT_MS_MAX = 2_000;
-/** A `DescribeResult` has the version vector, whether a write is pending, the number of values, and their previews. */
-const NO_RECORD: DescribeResult = [[], false, 0, []];
+const NO_RECORD: Result<'describe'> = { vector: EMPTY_VECTOR, hasPendingWrite: false, valueCount: 0, values: [] };
 
 /**
  * Shows an operator what each replica stores for one key (its *copy*), and whether the replicas agree. It reads their
  * stores directly, because an ordinary read would merge and repair them.
  */
 export class Inspection implements InspectionService {
-  readonly calls: CallHandlers<typeof DESCRIBE> = { [DESCRIBE]: ([, key]) => this.#describeLocal(key) };
+  readonly calls: CallHandlers<'describe'> = { describe: ({ key }) => this.#describeLocal(key) };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
   /** Gives a strong key's row as readers see it: see `#describeLocal`. */
@@ -86,7 +86,7 @@ export class Inspection implements InspectionService {
     store: StoreName,
     key: RecordKey,
     { requestId, timeoutMs }: RequestOptions,
-  ): Promise<DescribeResult> {
+  ): Promise<Result<'describe'>> {
     const { calls, clock, peers, self } = this.#context;
     const waitMs = Math.min(WAIT_MS_MAX, timeoutMs);
     // `false`: the call was not sent.
@@ -94,11 +94,11 @@ export class Inspection implements InspectionService {
     if (store === self.store) return withTimeout(clock, waitMs, this.#describeLocal(key), unreachableError);
     const peer = peers.bestNodeOfStore(store);
     if (!peer || !peers.isLive(peer)) throw unreachableError();
-    return calls.call(peer.node, requestId, waitMs, [DESCRIBE, key], describeResult);
+    return calls.call(peer.node, requestId, waitMs, { kind: 'describe', key });
   }
 
   /** Summarizes this store's row of the key. */
-  async #describeLocal(key: RecordKey): Promise<DescribeResult> {
+  async #describeLocal(key: RecordKey): Promise<Result<'describe'>> {
     const row = await this.#context.localStore.readBytes(key);
     const { catalog, valueCompressor } = this.#context;
     const namespace = catalog.byId(namespaceIdOf(key));
@@ -115,34 +115,30 @@ export class Inspection implements InspectionService {
       const writer = value.writer ?? value.dot.store;
       const [decompressedValue] = await valueCompressor.decompress([toSeenValue(this.#context, value, writer)]);
       const { body, contentType, timeMs, expiresAtMs } = decompressedValue as ReturnedValue;
-      values.push([
-        new Uint8Array(body.subarray(0, PREVIEW_BYTES_MAX)),
-        body.length,
-        contentType,
-        writer,
-        timeMs,
-        expiresAtMs,
-      ] as const);
+      const start = new Uint8Array(body.subarray(0, PREVIEW_BYTES_MAX));
+      values.push({ start, length: body.length, contentType, writer, timeMs, expiresAtMs });
     }
-    return [
-      vectorToWire(record.vector),
+    return {
+      vector: record.vector,
       // A write is pending if a strong key's register has accepted a version above its committed one. When a register
       // is decoded as a record, its committed version is the highest number in the vector.
-      highestAcceptedVersion(row) > Math.max(0, ...record.vector.values()),
-      liveValues.length,
+      hasPendingWrite: highestAcceptedVersion(row) > Math.max(0, ...record.vector.values()),
+      valueCount: liveValues.length,
       values,
-    ];
+    };
   }
 
-  #toInspectedCopy({ mode }: Namespace, [entries, hasPendingWrite, valueCount, values]: DescribeResult): InspectedCopy {
-    const vector = vectorFromWire(entries);
+  #toInspectedCopy(
+    { mode }: Namespace,
+    { vector, hasPendingWrite, valueCount, values }: Result<'describe'>,
+  ): InspectedCopy {
     return {
       clock: mode === 'strong' ? {} : Object.fromEntries(vector),
       version: mode === 'strong' ? Math.max(0, ...vector.values()) : null,
       hasPendingWrite,
       valueCount,
       // `start` is the preview of a value: its first bytes. `bytes` is its full size.
-      values: values.map(([start, bytes, contentType, writer, timeMs, expiresAtMs]) => {
+      values: values.map(({ start, length: bytes, contentType, writer, timeMs, expiresAtMs }) => {
         const region = this.#context.placement.regionOfWriter(storeNameOf(writer)) ?? null;
         return { start, bytes, contentType, region, timeMs, expiresAtMs };
       }),

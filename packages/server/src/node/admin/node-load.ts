@@ -1,37 +1,34 @@
 // Converts a node's load and storage statistics to and from their form in peer messages.
 
-import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/extra-fields';
+import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/calls/operations';
 import type { ProcessLoad } from '../../ports/machine.ts';
 import { type CacheUse, type NodeLoad, withHitRate } from '../service/status.ts';
 
 /** Messages contain only integers, so the rate is sent per minute. */
 export function encodeLoad(load: ProcessLoad | undefined, bytesFree: number | null | undefined): ReportedLoad {
-  return [
-    rounded(load?.cpuPercent),
-    rounded(load?.memoryBytes),
-    rounded(bytesFree),
-    rounded(load && 60 * load.operationsPerSecond),
-  ];
+  return {
+    cpuPercent: rounded(load?.cpuPercent),
+    memoryBytes: rounded(load?.memoryBytes),
+    bytesFree: rounded(bytesFree),
+    operationsPerMinute: rounded(load && 60 * load.operationsPerSecond),
+  };
 }
 
-export function decodeLoad([cpuPercent, memoryBytes, bytesFree, perMinute]: ReportedLoad): NodeLoad {
+export function decodeLoad({
+  cpuPercent,
+  memoryBytes,
+  bytesFree,
+  operationsPerMinute: perMinute,
+}: ReportedLoad): NodeLoad {
   const operationsPerSecond = perMinute === null ? null : Number((perMinute / 60).toFixed(2));
   return { cpuPercent, memoryBytes, bytesFree, operationsPerSecond };
-}
-
-export function encodeStorage(engine: string, load: ProcessLoad | undefined): ReportedStorage {
-  return [engine, load?.cache ? [load.cache.reads, load.cache.hits] : null];
 }
 
 export function decodeStorage(reported: ReportedStorage | undefined): {
   engine: string | null;
   cache: CacheUse | null;
 } {
-  if (!reported) return { engine: null, cache: null };
-  const [engine, cache] = reported;
-  if (!cache) return { engine, cache };
-  const [reads, hits] = cache;
-  return { engine, cache: withHitRate({ reads, hits }) };
+  return { engine: reported?.engine ?? null, cache: reported?.cache ? withHitRate(reported.cache) : null };
 }
 
 /** Rounds to a non-negative integer. Returns `null` for an unknown or unrepresentable value. */

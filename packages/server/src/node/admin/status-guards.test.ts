@@ -1,6 +1,3 @@
-import { STATUS } from '@meridian/core/protocol/calls';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { expect, it, vi } from 'vitest';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { Status } from './status.ts';
@@ -31,18 +28,21 @@ it.each([
   [false, 3, 0],
   [true, 5, 1],
 ])('sends its load and recounts its keys only on request: %s', async (wantsLoad, fields, scans) => {
+  const cache = { reads: 8, hits: 6 };
   const scanStale = vi.fn(async () => {});
   const status = new Status(
     stub({
       clock: { ...manualClock(), timer: () => () => {} },
-      store: { metrics: async () => ({ records: 1 }) },
+      store: { metrics: async () => ({ records: 1, engine: 'postgres' }) },
+      processLoad: () => ({ cache }),
       catalog: { retainedNamespaces: () => [{ id: 'a' }], layout: { storedRowCount: 0 }, defaultDefinitionRowCount: 0 },
       storeChunks: { chunksOf: () => ({ scanStale }), usage: () => ({ keys: 1, isComplete: true }) },
     }),
     stub({}),
     'test',
   );
-  const request = withExtras<Request>([REQUEST, 7, 'r', 1_000, [STATUS]], wantsLoad ? [[EXTRA.wantsLoad, true]] : []);
-  expect(await status.calls[STATUS]([STATUS], stub('eu-1'), request, stub({}))).toHaveLength(fields);
+  const result = await status.calls.status({ kind: 'status', wantsLoad }, stub('eu-1'), stub({}), stub({}));
+  expect(Object.keys(result)).toHaveLength(fields);
+  expect(result.storage).toEqual(wantsLoad ? { engine: 'postgres', cache } : undefined);
   expect(scanStale).toHaveBeenCalledTimes(scans);
 });

@@ -3,9 +3,6 @@
 import { type NodeName, recordKey } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
-import { STATUS } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { FOLLOW, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../adapters/system/xxh3-hashes.ts';
@@ -77,7 +74,7 @@ describe('health', () => {
       cluster.crash('eu-1');
       await cluster.put('us-1', 'key', 'value');
       cluster.crash('us-1');
-      cluster.passes = (from, to, message) => !(from === 'eu-1' && to === 'us-1' && message[KIND] === FOLLOW);
+      cluster.passes = (from, to, message) => !(from === 'eu-1' && to === 'us-1' && message.kind === 'follow');
       await cluster.start('us-1');
       await cluster.start('eu-1');
       const lagOfEu = async () =>
@@ -108,7 +105,7 @@ describe('health', () => {
 
   it('is degraded while the store is being bootstrapped', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       cluster.wipe('us-1');
       await cluster.start('us-1');
       await cluster.settle();
@@ -153,7 +150,7 @@ describe('regions', () => {
       ]);
       expect((await cluster.node('us-1').service.status.health()).problems).toHaveLength(1);
       cluster.disk('us-1').isFull = false;
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       cluster.wipe('eu-1');
       cluster.member('eu-1').clockOffsetMs = 0;
       await cluster.start('eu-1');
@@ -230,7 +227,7 @@ describe('regions', () => {
 
   it('are returned in time if a connected node does not report what it holds', () =>
     onCluster({ us: 2, eu: 1 }, async (cluster) => {
-      cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, STATUS));
+      cluster.passes = (_from, to, message) => !(to === 'us-2' && carries(message, 'status'));
       const askedAtMs = cluster.time.nowMs;
       const { us } = await regionsBy(cluster, 'us-1');
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(1_600);

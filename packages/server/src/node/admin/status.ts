@@ -1,18 +1,11 @@
 import type { NodeName, Sequence } from '@meridian/core/base/ids';
-import { flag, type ValueOf } from '@meridian/core/base/shape';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { PARTITIONS, type Partition } from '@meridian/core/cluster/placement/partition';
 import type { DataSize } from '@meridian/core/cluster/placement/plan/placement-groups';
 import { hasQuorum } from '@meridian/core/cluster/placement/quorum';
-import { STATUS, type statusResult } from '@meridian/core/protocol/calls';
-import {
-  EXTRA,
-  loadedStatusResult,
-  type ReportedLoad,
-  type ReportedStorage,
-  readExtraField,
-} from '@meridian/core/protocol/extra-fields';
+import type { Result } from '@meridian/core/protocol/calls';
+import type { ReportedLoad, ReportedStorage } from '@meridian/core/protocol/calls/operations';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { StoreMetrics } from '../../ports/store.ts';
 import { CallFailed } from '../cluster/calls.ts';
@@ -44,7 +37,7 @@ import type { NodeContext } from '../store/context.ts';
 import { listNodeProblems, type ProblemSources } from '../store/health/problems.ts';
 import { listSetupWarnings } from '../store/health/warnings.ts';
 import { KeyCount } from './key-count.ts';
-import { decodeLoad, decodeStorage, encodeLoad, encodeStorage } from './node-load.ts';
+import { decodeLoad, decodeStorage, encodeLoad } from './node-load.ts';
 import { listPartitionsByStore } from './region-rings.ts';
 import { describeKeyPlacement } from './ring.ts';
 
@@ -83,8 +76,8 @@ const NEAR_QUOTA = 0.8;
 
 interface NodeStats extends DataSize {
   /** Both are missing from the last known stats of a node that did not respond. */
-  readonly load?: ReportedLoad;
-  readonly storage?: ReportedStorage;
+  readonly load?: ReportedLoad | undefined;
+  readonly storage?: ReportedStorage | undefined;
 }
 
 export interface StatusSources {
@@ -102,9 +95,7 @@ export interface StatusSources {
 
 /** Serves /health, /regions and /ring, for operators and load balancers. */
 export class Status implements StatusService {
-  readonly calls: CallHandlers<typeof STATUS> = {
-    [STATUS]: (_call, _from, request) => this.#onStatus(readExtraField(request, EXTRA.wantsLoad, flag) ?? false),
-  };
+  readonly calls: CallHandlers<'status'> = { status: ({ wantsLoad = false }) => this.#onStatus(wantsLoad) };
   readonly #context: Dependencies;
   readonly #sources: StatusSources;
   readonly #version: string;
@@ -359,7 +350,7 @@ export class Status implements StatusService {
       warnings: isSelf ? listSetupWarnings(this.#context) : (reachable && peer?.warnings) || [],
       // The stores that the node cannot reach. `null` if it has sent no report.
       unreachable: isSelf ? peers.unreachableStores() : (peer?.layout?.unreachable ?? null),
-      troubledLinks: troubled.map(([to, fullForSeconds, via]) => ({ to, fullForSeconds, via })),
+      troubledLinks: troubled,
     };
   }
 
@@ -369,19 +360,9 @@ export class Status implements StatusService {
       // Do not query a node that has reported that its store is unresponsive.
       if (peers.get(node.name)?.isServing === false) return undefined;
       // `'status'` is the request id.
-      const [keys, bytes, , load, storage] = await calls.call(
-        node.name,
-        'status',
-        STATUS_TIMEOUT_MS,
-        [STATUS],
-        loadedStatusResult,
-        [
-          [EXTRA.wantsLoad, true],
-          [EXTRA.wantsStorage, true],
-        ],
-      );
-      this.#lastHeld.set(node.name, { keys, bytes });
-      return { keys, bytes, load, storage };
+      const stats = await calls.call(node.name, 'status', STATUS_TIMEOUT_MS, { kind: 'status', wantsLoad: true });
+      this.#lastHeld.set(node.name, { keys: stats.keys, bytes: stats.bytes });
+      return stats;
     }
     const metrics = await this.storeMetrics();
     if (!metrics) return undefined;
@@ -389,24 +370,24 @@ export class Status implements StatusService {
     return this.#ownStats(metrics);
   }
 
-  #ownStats(metrics: StoreMetrics): Required<NodeStats> {
+  #ownStats(metrics: StoreMetrics): NodeStats {
     const load = this.#context.processLoad?.();
     return {
       keys: this.#keyCount.countKeys(metrics),
       bytes: bytesOfData(metrics),
       load: encodeLoad(load, metrics.bytesFree),
-      storage: encodeStorage(metrics.engine, load),
+      storage: { engine: metrics.engine, cache: load?.cache ?? null },
     };
   }
 
-  async #onStatus(wantsLoad: boolean): Promise<ValueOf<typeof statusResult | typeof loadedStatusResult>> {
+  async #onStatus(wantsLoad: boolean): Promise<Result<'status'>> {
     const { store } = this.#context;
     const metrics = await store.metrics();
     // Recount the keys only for a status report, which sets `wantsLoad`. An import calls only to get the sequence.
     if (wantsLoad) await this.#keyCount.refresh(metrics);
     const { keys, bytes, load, storage } = this.#ownStats(metrics);
-    const status = [keys, bytes, store.sequence] as const;
-    return wantsLoad ? [...status, load, storage] : status;
+    const status = { keys, bytes, sequence: store.sequence };
+    return wantsLoad ? { ...status, load, storage } : status;
   }
 
   /** For each partition of the namespace, whether this node's store is a replica (`held`). */

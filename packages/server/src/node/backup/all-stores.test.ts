@@ -1,14 +1,22 @@
 import type { NodeName, StoreName } from '@meridian/core/base/ids';
-import type { BackupResult } from '@meridian/core/protocol/calls';
+import type { ReportedBackup } from '@meridian/core/protocol/calls/operations';
 import { expect, it, vi } from 'vitest';
 import type { RequestOptions } from '../service/request.ts';
 import { stub } from '../store/context.testing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { AllStores } from './all-stores.ts';
+import { NO_BACKUP } from './copy-state.ts';
 
 const TARGET = 'file:///backups';
-const copiedAt = (atMs: number | null): BackupResult[] => [
-  [atMs ? 'done' : 'running', TARGET, 1, atMs, 0, 0, 1_000, null],
+const copiedAt = (atMs: number | null): ReportedBackup[] => [
+  {
+    ...NO_BACKUP,
+    state: atMs ? 'done' : 'running',
+    target: TARGET,
+    startedAtMs: 1,
+    completeAtMs: atMs,
+    progressThousandths: 1_000,
+  },
 ];
 
 it.each([

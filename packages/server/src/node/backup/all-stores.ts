@@ -1,5 +1,6 @@
 import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
-import { BACKUP, type BackupCall, type BackupResult, backupResult } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { ReportedBackup } from '@meridian/core/protocol/calls/operations';
 import type { BackupDestination, BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupStatus, StoreBackup, TargetBackup } from '../service/backups.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -10,10 +11,13 @@ import { storesCoverNamespaces } from './enough-stores.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls'> & Parameters<typeof storesCoverNamespaces>[2];
 
+/** Without a target, the call starts no backup. */
+const REPORT_ONLY: Call<'backup'> = { kind: 'backup', target: null, publicKey: null };
+
 /** The backups of this node. */
 interface OwnBackups {
   /** Like a peer, it returns one result per target. */
-  onCall(call: BackupCall): readonly BackupResult[];
+  onCall(call: Call<'backup'>): readonly ReportedBackup[];
   regionOf(target: string): string | undefined;
 }
 
@@ -33,42 +37,37 @@ export class AllStores {
   }
 
   start({ target, publicKey, region }: BackupDestination, options: RequestOptions): Promise<BackupStatus> {
-    const call = [BACKUP, target, publicKey ?? null] as const;
-    return this.#callAllNodes(region === undefined ? call : [...call, region], options);
+    return this.#callAllNodes({ kind: 'backup', target, publicKey: publicKey ?? null, region }, options);
   }
 
   async status(options: RequestOptions): Promise<BackupStatus> {
-    // Without a target and an encryption key, the call starts no backup.
-    const status = await this.#callAllNodes([BACKUP, null, null], options);
+    const status = await this.#callAllNodes(REPORT_ONLY, options);
     // Query again if a store lacks a cut (a snapshot that is consistent across stores): it may have
     // responded just before the last store reported its part of the cut.
     const targetsWithoutCut = new Set(
       status.stores.flatMap(({ target, problem }) => (problem === NO_CUT_PROBLEM ? [target] : [])),
     );
     for (const { target, state } of status.stores) if (state === 'running') targetsWithoutCut.delete(target);
-    return targetsWithoutCut.size > 0 ? this.#callAllNodes([BACKUP, null, null], options) : status;
+    return targetsWithoutCut.size > 0 ? this.#callAllNodes(REPORT_ONLY, options) : status;
   }
 
   /** Sends `call` to every live node. With a target, it starts a backup. With `null`, it only asks for the status. */
-  async #callAllNodes(call: BackupCall, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
+  async #callAllNodes(call: Call<'backup'>, { requestId, timeoutMs }: RequestOptions): Promise<BackupStatus> {
     const { peers, calls, self } = this.#context;
     const stores: StoreBackup[] = [];
     const add = (
       { node, region, store }: Pick<StoreBackup, 'node' | 'region' | 'store'>,
-      results: readonly BackupResult[],
+      results: readonly ReportedBackup[],
     ): void => {
-      for (const [state, target, startedAtMs, completeAtMs, records, bytes, thousandths, problem] of results) {
-        // The progress of the store's copy, from 0 to 1.
-        const share = thousandths / 1_000;
-        stores.push({ store, region, node, state, target, startedAtMs, completeAtMs, records, bytes, share, problem });
-      }
+      for (const { progressThousandths, problem, ...copy } of results)
+        stores.push({ store, region, node, ...copy, share: progressThousandths / 1_000, problem });
     };
     add(self, this.#own.onCall(call));
     await Promise.all(
       [...peers.all()].map(async (peer) => {
         const { node, region, storeName } = peer;
         if (!peers.isLive(peer)) return;
-        const results = await calls.call(node, requestId, timeoutMs, call, backupResult).catch(() => []);
+        const results = await calls.call(node, requestId, timeoutMs, call).catch(() => []);
         add({ node, region, store: storeName }, results);
       }),
     );

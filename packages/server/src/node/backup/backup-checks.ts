@@ -1,6 +1,5 @@
 import { replicaCountIn } from '@meridian/core/cluster/placement/placement-table';
 import { isBackedUpIn } from '@meridian/core/cluster/placement/residency';
-import { PROBLEM_LENGTH_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import type { BackupHealth } from '../service/status.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -83,7 +82,7 @@ export class BackupChecks {
   warnings(): readonly string[] {
     if (!this.#state.isTaskAssignedHere()) return [];
     return [...this.#state.copies.values()].flatMap(
-      ({ problem, writerWatch }) => (!problem && writerWatch.warning?.slice(0, PROBLEM_LENGTH_MAX)) || [],
+      ({ problem, writerWatch }) => (!problem && writerWatch.warning) || [],
     );
   }
 

@@ -1,5 +1,6 @@
 import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
-import { BACKUP } from '@meridian/core/protocol/calls';
+import { BACKUP_TARGETS_MAX } from '@meridian/core/protocol/calls/operations';
+import { decodeResult, encodeResult } from '@meridian/core/protocol/wire';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
 import { BackupTargetError, type BackupWriter } from '../../ports/backup-target.ts';
@@ -215,10 +216,34 @@ it.each([
     stub(linkOwner),
     stub({ openBackupTarget: () => (hasEnded ? Promise.reject(new Error('full')) : new Promise<never>(() => {})) }),
   );
-  backups.onCall([BACKUP, 'main', null]);
+  backups.onCall({ kind: 'backup', target: 'main', publicKey: null });
   await new Promise((resolve) => setImmediate(resolve));
   linkOwner.isTaskAssignedHere = () => isTaskAssignedHere;
   if (isPeriodic) backups.onStart();
-  else await backups.calls[BACKUP]([BACKUP, target, null], stub('us-2'), stub([]), stub({}));
+  else await backups.calls.backup({ kind: 'backup', target, publicKey: null }, stub('us-2'), stub({}), stub({}));
   expect(recheck).toHaveBeenCalledTimes(checks);
+});
+
+it('a node with more running copies than a result has room for reports the latest to its peers', async () => {
+  const clock = { ...manualClock(), timer: () => () => {} };
+  const backups = new Backups(
+    stub({
+      clock,
+      clusterClock: clock,
+      log: SILENT_LOG,
+      status: { mayWrite: true },
+      lostKeys: {},
+      store: { metadataEntry: () => undefined },
+      catalog: { all: () => [] },
+    }),
+    stub({ isTaskAssignedHere: () => true }),
+    stub({ openBackupTarget: () => new Promise<never>(() => {}) }),
+  );
+  for (let at = 0; at < BACKUP_TARGETS_MAX; at++) backups.onCall({ kind: 'backup', target: `${at}`, publicKey: null });
+  const call = { kind: 'backup', target: 'last', publicKey: null } as const;
+  const result = await backups.calls.backup(call, stub('us-2'), stub({}), stub({}));
+  expect(decodeResult('backup', encodeResult('backup', result)).at(-1)).toMatchObject({
+    target: 'last',
+    state: 'running',
+  });
 });

@@ -4,7 +4,7 @@
 // snapshot that is consistent across stores. A cut is usable only once enough stores have uploaded their parts of it.
 
 import { NO_SEQUENCE } from '@meridian/core/base/ids';
-import type { BackupResult } from '@meridian/core/protocol/calls';
+import type { ReportedBackup } from '@meridian/core/protocol/calls/operations';
 import type { Backup, BackupDestination, BackupSchedule } from '../../ports/backup-target.ts';
 import type { Random } from '../../ports/random.ts';
 import type { PassResult } from '../runtime/job.ts';
@@ -18,6 +18,18 @@ import { WriterWatch } from './writer-watch.ts';
 const REPORT_DONE_FOR_MS = 600_000;
 /** Shown to the operator if a requested copy has finished, but no usable cut came of it. */
 export const NO_CUT_PROBLEM = 'too few stores have ended their copies together';
+
+/** What a node reports if it has made no copy. */
+export const NO_BACKUP: ReportedBackup = {
+  state: 'none',
+  target: null,
+  startedAtMs: null,
+  completeAtMs: null,
+  records: 0,
+  bytes: 0,
+  progressThousandths: 0,
+  problem: null,
+};
 
 /** The state of the latest copy of this store to one target. */
 export interface CopyRun {
@@ -110,7 +122,7 @@ export function toBackupResult(
   restorableAtMs: number | null,
   isAwaited: boolean,
   nowMs: number,
-): BackupResult {
+): ReportedBackup {
   const { place, progress, completeAtMs, requestedAtMs } = copy;
   // The restore point is held back by a missing cut, and is older than the request.
   const lacksCut = restorableAtMs !== completeAtMs && (restorableAtMs ?? 0) < requestedAtMs;
@@ -121,13 +133,14 @@ export function toBackupResult(
   const hasEnded = copy.state === 'done' ? !(lacksCut && copy.storedCuts.isNotifying) : isFulfilled;
   const state = copy.state === 'failed' ? 'failed' : hasEnded && !isAwaited ? 'done' : 'running';
   const { records, bytes, share } = progress;
+  const report = { state, target: place.target, completeAtMs: restorableAtMs, records, bytes } as const;
   if (state !== 'done') {
-    const thousandths = Math.floor(1_000 * Math.min(1, share));
-    return [state, place.target, copy.startedAtMs, restorableAtMs, records, bytes, thousandths, copy.problem];
+    const progressThousandths = Math.floor(1_000 * Math.min(1, share));
+    return { ...report, startedAtMs: copy.startedAtMs, progressThousandths, problem: copy.problem };
   }
   // A cut's rows are read (at `lastSegment.atMs`) before the copy that uploads them starts. Report the earlier time.
   const startedAtMs = Math.min(copy.startedAtMs, copy.lastSegment?.atMs ?? copy.startedAtMs);
-  return [state, place.target, startedAtMs, restorableAtMs, records, bytes, 1_000, lacksCut ? NO_CUT_PROBLEM : null];
+  return { ...report, startedAtMs, progressThousandths: 1_000, problem: lacksCut ? NO_CUT_PROBLEM : null };
 }
 
 /**

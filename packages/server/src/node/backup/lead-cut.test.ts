@@ -9,7 +9,7 @@ async function cut(lost: string[], lastCuts: Record<string, string> = {}, callMs
     ['a', 'b'] as NodeName[],
     async (node, step) => {
       calls.push(`${step} ${node}`);
-      if (lost[0] !== calls.at(-1)) return [true, lastCuts[node] ?? null];
+      if (lost[0] !== calls.at(-1)) return { isDone: true, remark: lastCuts[node] ?? null };
       lost.shift();
       return undefined;
     },
@@ -50,7 +50,10 @@ it.each([
   let left = times;
   const held = await leadCut(
     ['a', 'b'] as NodeName[],
-    async (node, step) => (node === 'b' && step === 'prepare' && left-- > 0 ? [false, BUSY_REMARK] : [true, null]),
+    async (node, step) =>
+      node === 'b' && step === 'prepare' && left-- > 0
+        ? { isDone: false, remark: BUSY_REMARK }
+        : { isDone: true, remark: null },
     () => 0,
     (nodes) => nodes.length >= needed,
   );
@@ -61,7 +64,7 @@ it('waits for a store that needs all its time to catch up', async () => {
   const held = await leadCut(
     ['a', 'b'] as NodeName[],
     async (node, step, timeoutMs) =>
-      node === 'b' && step === 'prepare' && timeoutMs <= PREPARE_MS ? undefined : [true, null],
+      node === 'b' && step === 'prepare' && timeoutMs <= PREPARE_MS ? undefined : { isDone: true, remark: null },
     () => 0,
     (nodes) => nodes.length > 0,
   );

@@ -4,7 +4,8 @@
 // later. `release`: the hold ends. A store that has failed a step gets `abandon` instead, and is not in the cut.
 
 import type { NodeName } from '@meridian/core/base/ids';
-import { type CutResult, type CutStep, cutResult } from '@meridian/core/protocol/calls';
+import type { Result } from '@meridian/core/protocol/calls';
+import type { CutStep } from '@meridian/core/protocol/calls/operations';
 
 /** How long the backup of a store may take to catch up before a cut. No writes are blocked during this step. */
 export const PREPARE_MS = 5_000;
@@ -29,7 +30,7 @@ const RELEASE_CALL_MS = 1_000;
 export const BUSY_REMARK = 'busy';
 
 /** Asks a node to perform one step of the cut. Resolves with `undefined` after a timeout or an error. */
-export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<CutResult | undefined>;
+export type CallStep = (node: NodeName, step: CutStep, timeoutMs: number) => Promise<Result<'cut'> | undefined>;
 
 /**
  * Makes one cut, and returns the nodes whose stores are in it. Each step starts only when the previous step has ended
@@ -78,15 +79,15 @@ async function prepare(
   const ready = nodes.filter((_node, at) => isDone(responses[at]));
   const prepareAgain = (askedNodes: readonly NodeName[]) =>
     prepare(askedNodes, call, nowMs, areEnough, repeatsLeft - 1);
-  const busy = nodes.filter((_node, at) => responses[at]?.[cutResult.field.remark] === BUSY_REMARK);
+  const busy = nodes.filter((_node, at) => responses[at]?.remark === BUSY_REMARK);
   // If the ready stores are too few, wait for the busy ones. After a cut of their own, the ready stores would be busy
   // just when the others become ready, and the two groups might alternate forever.
   if (busy.length > 0 && !areEnough(ready))
     return repeatsLeft > 0 ? prepareAgain([...ready, ...busy]) : { ready: [], lastCuts: new Set() };
   if (repeatsLeft > 0 && nowMs() - beganAtMs > SLOW_PREPARE_MS) return prepareAgain(ready);
-  return { ready, lastCuts: new Set(responses.filter(isDone).map((response) => response[cutResult.field.remark])) };
+  return { ready, lastCuts: new Set(responses.filter(isDone).map(({ remark }) => remark)) };
 }
 
-function isDone(response: CutResult | undefined): response is CutResult {
-  return response?.[cutResult.field.isDone] === true;
+function isDone(response: Result<'cut'> | undefined): response is Result<'cut'> {
+  return response?.isDone === true;
 }

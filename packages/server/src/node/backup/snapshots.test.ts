@@ -1,5 +1,3 @@
-import { CUT, CUT_FIELD } from '@meridian/core/protocol/calls';
-import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
@@ -100,7 +98,7 @@ it('reports a requested backup whose cut has too few stores', async () => {
     const { backups } = cluster.node('eu-1').service;
     const problemsWithout = async (...nodes: readonly string[]) => {
       cluster.passes = (_from, to, message) =>
-        !(nodes.includes(to) && carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'hold');
+        !(nodes.includes(to) && carries(message, 'cut') && message.call.step === 'hold');
       await transfer(cluster, 'us-1', 'a', 'b', 5);
       let { stores } = await backups.start({ target: 'file:///backups' }, optionsOf());
       while (stores.some(({ state }) => state === 'running')) ({ stores } = await backups.status(optionsOf()));
@@ -127,8 +125,7 @@ it('rejects the keys that have changed since an old cut, unless the user accepts
     await transfer(cluster, 'us-1', 'changed', 'new', 2);
     await cluster.node('us-1').service.keyValues.delete('bank', 'old:deleted', undefined, optionsOf());
     await cluster.time.sleep(61_000);
-    cluster.passes = (_from, _to, message) =>
-      !(carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'hold');
+    cluster.passes = (_from, _to, message) => !(carries(message, 'cut') && message.call.step === 'hold');
     await backUp();
   };
   const target = await targetAfter(THREE_REGIONS, story, () => undefined);
@@ -148,8 +145,8 @@ it('lets writes go on if a hold is never released', async () => {
     await transfer(cluster, 'us-1', 'a', 'b', 1);
     await cluster.settle();
     cluster.passes = (_from, _to, message) => {
-      const isRelease = carries(message, CUT) && message[REQUEST_FIELD.call][CUT_FIELD.step] === 'release';
-      if (isRelease) cluster.passes = (_one, _other, later) => !carries(later, CUT);
+      const isRelease = carries(message, 'cut') && message.call.step === 'release';
+      if (isRelease) cluster.passes = (_one, _other, later) => !carries(later, 'cut');
       return !isRelease;
     };
     await transfer(cluster, 'us-1', 'a', 'b', 1);
@@ -165,7 +162,7 @@ it('makes no cut in a cluster that has had no transaction', async () => {
   let calls = 0;
   await targetAfter(THREE_REGIONS, async (cluster) => {
     cluster.passes = (_from, _to, message) => {
-      if (carries(message, CUT)) calls += 1;
+      if (carries(message, 'cut')) calls += 1;
       return true;
     };
     await cluster.put('us-1', 'a', '1', { in: 'bank' });

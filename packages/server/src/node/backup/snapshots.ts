@@ -14,7 +14,7 @@
 
 import { compareKeys, type NodeName } from '@meridian/core/base/ids';
 import { HOLD_MS_MAX } from '@meridian/core/protocol/backup-names';
-import { CUT, type CutCall, type CutResult, cutResult } from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import { pollUntil, withTimeout } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import {
@@ -26,7 +26,7 @@ import {
 import type { ChainReadPosition, OnReadToEnd } from './cut-buffer.ts';
 import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
 import { BUSY_REMARK, type CallStep, leadCut, PREPARE_MS } from './lead-cut.ts';
-import { STORED_ACK, type StoredCuts } from './stored-cuts.ts';
+import type { StoredCuts } from './stored-cuts.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'hashes'>;
 
@@ -129,9 +129,10 @@ export class BackupSnapshots {
     const lead = async (): Promise<void> => {
       for (let attemptsLeft = isRequested ? ATTEMPTS_MAX : 1; attemptsLeft > 0; attemptsLeft--) {
         const [leader = this.#context.self.node] = this.#liveNodes();
-        // The last field is the cut's id. It is empty, because the leader chooses it.
-        const response = await this.#call(leader, [CUT, isRequested ? 'lead-now' : 'lead', target, ''], LEAD_CALL_MS);
-        if (response?.[cutResult.field.isDone]) return;
+        // The cut's id is empty, because the leader chooses it.
+        const step = isRequested ? 'lead-now' : 'lead';
+        const response = await this.#call(leader, { kind: 'cut', step, target, id: '' }, LEAD_CALL_MS);
+        if (response?.isDone) return;
       }
     };
     const asking = lead().then(() => {
@@ -141,30 +142,30 @@ export class BackupSnapshots {
   }
 
   /**
-   * Handles a request to lead a cut, or one step of a cut. The result is `[isDone, remark]`. For a request to lead,
-   * `isDone` says whether the cut includes the caller's store. For a step, it says whether the step succeeded.
+   * Handles a request to lead a cut, or one step of a cut. For a request to lead, `isDone` says whether the cut
+   * includes the caller's store. For a step, it says whether the step succeeded.
    * @throws StoreFullError, StoreFailedError
    */
-  async onCall(from: NodeName, [, step, target, id]: CutCall): Promise<CutResult> {
+  async onCall(from: NodeName, { step, target, id }: Call<'cut'>): Promise<Result<'cut'>> {
     this.#hasSeenTransactions = true;
     const { store, clusterClock } = this.#context;
     switch (step) {
       case 'lead':
       case 'lead-now': {
         const members = await this.#lead(from, target, step === 'lead-now');
-        return [members.includes(from), null];
+        return { isDone: members.includes(from), remark: null };
       }
       case 'prepare':
         return this.#prepare(target);
       case 'hold':
         await placeBackupHold(store, id, clusterClock.wallMs());
-        return [true, null];
+        return { isDone: true, remark: null };
       case 'copy':
-        return [await this.#copy(target, id), null];
+        return { isDone: await this.#copy(target, id), remark: null };
       case 'stored':
         return this.#onStored(from, target, id);
       default:
-        return [await this.#release(target, id, step === 'release'), null];
+        return { isDone: await this.#release(target, id, step === 'release'), remark: null };
     }
   }
 
@@ -172,7 +173,7 @@ export class BackupSnapshots {
    * Lets this store's copy catch up, and responds whether it is ready. If the store has not changed since an earlier
    * cut, the response includes that cut's id, so that the leader can reuse the cut.
    */
-  async #prepare(target: string): Promise<CutResult> {
+  async #prepare(target: string): Promise<Result<'cut'>> {
     const { clock, store } = this.#context;
     const requiredSequence = store.sequence - WRITES_IN_HOLD_MAX;
     await pollUntil(clock, PREPARE_MS, () => {
@@ -182,8 +183,8 @@ export class BackupSnapshots {
       return readiness.upTo >= requiredSequence;
     });
     const readiness = this.#copies.readiness(target);
-    if (readiness.state !== 'ready') return [false, readiness.state === 'busy' ? BUSY_REMARK : null];
-    return [true, (readiness.upTo === store.sequence && readiness.cut) || null];
+    if (readiness.state !== 'ready') return { isDone: false, remark: readiness.state === 'busy' ? BUSY_REMARK : null };
+    return { isDone: true, remark: (readiness.upTo === store.sequence && readiness.cut) || null };
   }
 
   /** The `copy` step. Returns whether the store was read to its end within `HOLD_MS_MAX`. */
@@ -202,10 +203,13 @@ export class BackupSnapshots {
   /**
    * A peer reports that it has uploaded its part of a cut. Responds whether this store has uploaded its part too.
    */
-  #onStored(from: NodeName, target: string, id: string): CutResult {
+  #onStored(from: NodeName, target: string, id: string): Result<'cut'> {
     const { peers } = this.#context;
     const [peer, stored] = [peers.get(from), this.#copies.storedCuts(target)];
-    return [Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)), STORED_ACK];
+    return {
+      isDone: Boolean(peer && !peers.isRetired(peer) && stored?.onPeerStored(peer.storeName, id)),
+      remark: null,
+    };
   }
 
   async #release(target: string, id: string, isIncluded: boolean): Promise<boolean> {
@@ -235,7 +239,7 @@ export class BackupSnapshots {
       let id = '';
       const call: CallStep = (node, step, timeoutMs) => {
         if (step !== 'prepare') id ||= this.#newId();
-        return this.#call(node, [CUT, step, target, id], timeoutMs);
+        return this.#call(node, { kind: 'cut', step, target, id }, timeoutMs);
       };
       return leadCut(
         this.#liveNodes(),
@@ -268,11 +272,11 @@ export class BackupSnapshots {
     return [self.node, ...live.map(({ node }) => node)].sort(compareKeys);
   }
 
-  #call(node: NodeName, call: CutCall, timeoutMs: number): Promise<CutResult | undefined> {
+  #call(node: NodeName, call: Call<'cut'>, timeoutMs: number): Promise<Result<'cut'> | undefined> {
     const { self, calls } = this.#context;
     if (node === self.node) return this.#resultWithin(timeoutMs, this.onCall(node, call));
     // `'cut'` is the request id that appears in the logs.
-    return calls.call(node, 'cut', timeoutMs, call, cutResult).catch(() => undefined);
+    return calls.call(node, 'cut', timeoutMs, call).catch(() => undefined);
   }
 
   /** Resolves with the result of `work`, or with `undefined` if `work` fails or times out. */

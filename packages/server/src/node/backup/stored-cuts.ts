@@ -1,17 +1,15 @@
 import type { StoreName } from '@meridian/core/base/ids';
 import type { SegmentName } from '@meridian/core/protocol/backup-names';
-import { CUT, type CutCall, cutResult } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
 import type { ClusterView, NodeContext } from '../store/context.ts';
 import { filterStrongNamespaces, storesCoverNamespaces } from './enough-stores.ts';
 
 type Dependencies = ClusterView & Pick<NodeContext, 'calls'>;
 
 // A *cut* is a backup snapshot that is consistent across stores (see `snapshots.ts`). Each store uploads its own *part*
-// of a cut to the *target* (a directory or bucket), and then reports that to the other stores, in a `CUT` call with the
+// of a cut to the *target* (a directory or bucket), and then reports that to the other stores, in a `cut` call with the
 // step `stored`.
 
-/** The text in the response to the `stored` step. Without it, 0.11.0 searches the target for the responder's part. */
-export const STORED_ACK = 'noted';
 /** Precedes the cut's id in that step. */
 const ID_PREFIX = '+';
 /** How many recent cuts are remembered. */
@@ -108,11 +106,11 @@ export class StoredCuts {
   async #notifyPeers(id: string): Promise<void> {
     const { peers, calls } = this.#context;
     const live = [...peers.all()].filter((peer) => peers.isLive(peer) && !peers.isRetired(peer));
-    const call: CutCall = [CUT, 'stored', this.#targetName, ID_PREFIX + id];
+    const call: Call<'cut'> = { kind: 'cut', step: 'stored', target: this.#targetName, id: ID_PREFIX + id };
     await Promise.allSettled(
       live.map(async ({ node, storeName }) => {
         // `'cut'` is the request id that appears in the logs.
-        const [peerHasUploaded] = await calls.call(node, 'cut', CALL_MS, call, cutResult);
+        const { isDone: peerHasUploaded } = await calls.call(node, 'cut', CALL_MS, call);
         if (peerHasUploaded) this.#add(id, storeName);
       }),
     );

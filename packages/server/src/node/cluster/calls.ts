@@ -1,41 +1,21 @@
 // Remote procedure calls between nodes: sends this node's calls, matches their responses, and executes peers' calls.
 
-import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
+import { MalformedBytes } from '@meridian/core/base/bytes';
+import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
-import { requireShape, type Shape } from '@meridian/core/base/shape';
-import {
-  type Call,
-  type CallKind,
-  CHANGE,
-  LATEST,
-  MERGE,
-  REGISTER,
-  STATUS,
-  TRANSACT,
-  WRITE,
-  WRITE_MANY,
-  WRITE_STEP,
-} from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  CANCEL,
-  type CallResponse,
-  type Failure,
-  REQUEST,
-  RESPONSE,
-  RESPONSE_FIELD,
-  type Request,
-} from '@meridian/core/protocol/messages';
+import type { Call, CallKind, Result } from '@meridian/core/protocol/calls';
+import type { Failure, Message } from '@meridian/core/protocol/messages';
+import { callIdOf, decodeResult, encodeResult, kindOf, type WireMessage } from '@meridian/core/protocol/wire';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Transfer } from '../links/bulk-sender.ts';
 import type { Links } from '../links/links.ts';
-import { FLOW, trafficCategoryOfCall } from '../links/traffic.ts';
+import { FLOW, TRAFFIC_OF_CALL } from '../links/traffic.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
 import { CALLS_PENDING_MAX, PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Traffic } from '../service/status.ts';
 import type { MessageHandlers } from './handlers.ts';
+import { decodeFailure, encodeFailure, failureResponse, malformedRequest, malformedResponse } from './responses.ts';
 import { WritePermits } from './write-permits.ts';
 
 /** A call to a peer got no response. `wasSent` is false only if the peer cannot have received the call, and so did not execute it. */
@@ -46,6 +26,16 @@ export class CallFailed extends Error {
   constructor(reason: string, wasSent: boolean) {
     super(reason);
     this.wasSent = wasSent;
+  }
+}
+
+/** A call breaks a limit of the protocol, so it was not sent. Front ends reject such input, so this is a bug. */
+export class UnsendableCall extends MeridianError {
+  constructor({ detail }: MalformedBytes) {
+    super(
+      'INTERNAL',
+      `This request cannot be passed to another node (${detail}). Nothing was sent. Please report this bug.`,
+    );
   }
 }
 
@@ -97,27 +87,31 @@ const RESEND_MS = 50;
  * conclude that a completed write was lost. Any other call gets the error `NO_ROOM` instead of its response.
  */
 const RESPONSES_RESENT: ReadonlySet<CallKind> = new Set([
-  MERGE,
-  WRITE,
-  WRITE_MANY,
-  WRITE_STEP,
-  CHANGE,
-  STATUS,
-  LATEST,
-  TRANSACT,
+  'merge',
+  'write',
+  'writeMany',
+  'writeStep',
+  'change',
+  'status',
+  'latest',
+  'transact',
 ]);
-/** A `Failure` is an error code, a message, and the error's details as JSON. */
-const NO_ROOM: Failure = [
-  'REPLICA_UNAVAILABLE',
-  'Another node could not send its response, because it is too large for the link between the nodes at the moment. Request less data, or try again later.',
-  '{}',
-];
+const NO_ROOM: Failure = {
+  code: 'REPLICA_UNAVAILABLE',
+  detail:
+    'Another node could not send its response, because it is too large for the link between the nodes at the moment. Request less data, or try again later.',
+  figuresJson: '{}',
+};
 
-export function isForwardedWrite([kind]: Call): boolean {
-  return kind === WRITE || kind === WRITE_MANY || kind === WRITE_STEP || kind === CHANGE || kind === TRANSACT;
+export function isForwardedWrite({ kind }: Call): boolean {
+  return kind === 'write' || kind === 'writeMany' || kind === 'writeStep' || kind === 'change' || kind === 'transact';
 }
 
-export type RequestHandler = (from: NodeName, request: Request, permit?: WritePermit) => Promise<unknown>;
+export type RequestHandler = (
+  from: NodeName,
+  request: Message<'request'>,
+  permit?: WritePermit,
+) => Promise<Result<CallKind>>;
 
 /**
  * Remote procedure calls between nodes, in both directions.
@@ -128,10 +122,10 @@ export type RequestHandler = (from: NodeName, request: Request, permit?: WritePe
  * - A forwarded write that may have arrived fails only after its permit has expired (`WritePermits`).
  */
 export class Calls {
-  readonly messages: MessageHandlers<typeof REQUEST | typeof RESPONSE | typeof CANCEL> = {
-    [REQUEST]: (request, peer) => this.onRequest(peer.node, request),
-    [RESPONSE]: (response, peer) => this.onResponse(peer.node, response),
-    [CANCEL]: ([, id], peer) => this.onCancel(peer.node, id),
+  readonly messages: MessageHandlers<'request' | 'response' | 'cancel'> = {
+    request: (request, peer) => this.onRequest(peer.node, request),
+    response: (response, peer) => this.onResponse(peer.node, response),
+    cancel: ({ id }, peer) => this.onCancel(peer.node, id),
   };
   readonly #links: Links;
   readonly #clock: Clock;
@@ -183,21 +177,19 @@ export class Calls {
   }
 
   /**
-   * Sends a call to a peer, and resolves with the peer's result, validated against the schema `result`. `requestId`
-   * names the client's request in the logs, and is not the call's id. A numeric `timeout` is a fixed limit in ms for
-   * the whole call. `extras` are optional fields to append to the message.
-   * @throws CallFailed if no response arrived; MeridianError if the peer responded with an error
+   * Sends a call to a peer, and resolves with the peer's result. `requestId` names the client's request in the logs, and
+   * is not the call's id. A numeric `timeout` is a fixed limit in ms for the whole call.
+   * @throws CallFailed if no response arrived; MeridianError if the peer responded with an error, or if the call or its
+   * result is malformed
    */
-  async call<Result>(
+  async call<Kind extends CallKind>(
     to: NodeName,
     requestId: string,
     timeout: number | SlidingTimeout,
-    call: Call,
-    result: Shape<Result>,
-    extras: Extras = [],
+    call: Call & { readonly kind: Kind },
     forwarding?: Forwarding,
-  ): Promise<Result> {
-    // Both failures in this method happen before anything is sent, so they pass `false` for `wasSent`.
+  ): Promise<Result<Kind>> {
+    // The failures in this method happen before anything is sent, so they pass `false` for `wasSent`.
     const pendingCount = this.#pendingCounts.get(to) ?? 0;
     if (pendingCount >= CALLS_PENDING_MAX)
       throw new CallFailed(`too many calls are queued for the node ${to}; check its load and the network`, false);
@@ -220,27 +212,32 @@ export class Calls {
       cancelTimer,
     };
     this.#pending.set(id, pending);
-    const request: Request = [REQUEST, id, requestId, Math.max(0, Math.floor(timeoutMs)), call];
-    const epoch = this.#epoch();
-    let fields: Extras = epoch === 0 ? extras : [...extras, [EXTRA.epoch, epoch]];
-    if (permits)
-      fields = [
-        ...fields,
-        [EXTRA.permit, permits.issue(Math.min(timeoutMs, forwarding?.permit?.leftMs() ?? timeoutMs))],
-      ];
-    pending.transfer = this.#links.sendTracked(
-      to,
-      fields.length === 0 ? request : withExtras(request, fields),
-      trafficCategoryOfCall(call),
-    );
-    pending.wasInTransit = pending.transfer?.isPending ?? false;
-    if (!pending.transfer) {
+    const request: Message<'request'> = {
+      kind: 'request',
+      id,
+      requestId,
+      timeoutMs: Math.max(0, Math.floor(timeoutMs)),
+      epoch: this.#epoch(),
+      permit: permits?.issue(Math.min(timeoutMs, forwarding?.permit?.leftMs() ?? timeoutMs)),
+      call,
+    };
+    const transfer = this.#links.sendTracked(to, request, TRAFFIC_OF_CALL[call.kind]);
+    if (transfer instanceof MalformedBytes) this.#settle(id)?.reject(new UnsendableCall(transfer));
+    else if (transfer) {
+      pending.transfer = transfer;
+      pending.wasInTransit = transfer.isPending;
+    } else {
       const reason = this.#links.isUp(to)
         ? `too much data is queued for the link to ${to}; check the network's bandwidth`
         : `the node ${to} is not connected; check that node and the network`;
       this.#settle(id)?.reject(new CallFailed(reason, false));
     }
-    return requireShape(result, await promise);
+    const result = await promise;
+    try {
+      return decodeResult<Kind>(call.kind, result);
+    } catch (error) {
+      throw error instanceof MalformedBytes ? malformedResponse(error) : error;
+    }
   }
 
   #onTimeout(id: number, timeoutMs: number): void {
@@ -251,7 +248,7 @@ export class Calls {
       return;
     }
     this.#fail(id, `no response within ${timeoutMs} ms from the node ${pending.to}; check that node and the network`);
-    this.#links.send(pending.to, [CANCEL, id]);
+    this.#links.send(pending.to, { kind: 'cancel', id });
   }
 
   /** Whether a sliding timeout restarts, because the request or its response may still be in transit. */
@@ -330,38 +327,56 @@ export class Calls {
     return false;
   }
 
-  onResponse(from: NodeName, [, id, failure, result]: CallResponse): void {
+  onResponse(from: NodeName, { id, failure, result }: Message<'response'>): void {
     if (this.#pending.get(id)?.to !== from) return;
     const pending = this.#settle(id);
     if (failure) pending?.reject(decodeFailure(failure));
     else pending?.resolve(result);
   }
 
-  onRequest(from: NodeName, request: Request): void {
-    const [, id, , timeoutMs, call] = request;
+  onRequest(from: NodeName, request: Message<'request'>): void {
+    const { id, timeoutMs, call } = request;
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. Also
-    // ignore a duplicate Paxos call (`REGISTER`): a replica that has accepted a proposal might reject the duplicate,
+    // ignore a duplicate Paxos call (`register`): a replica that has accepted a proposal might reject the duplicate,
     // and the proposer takes a rejection as proof that the replica never accepted it.
-    if ((isForwardedWrite(call) || call[KIND] === REGISTER) && this.#isDuplicate(from, id)) return;
+    if ((isForwardedWrite(call) || call.kind === 'register') && this.#isDuplicate(from, id)) return;
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
-    const traffic = trafficCategoryOfCall(call);
+    const traffic = TRAFFIC_OF_CALL[call.kind];
     this.#executingCount++;
     const permit = isForwardedWrite(call) ? this.#permits.get(from)?.permitOfRequest(request) : undefined;
     this.#handler(from, request, permit).then(
       (result) => {
         this.#executingCount--;
-        const response: CallResponse = [RESPONSE, id, null, result];
-        if (RESPONSES_RESENT.has(call[KIND])) this.#sendResponse(from, response, traffic, untilMs);
+        const response = this.#responseWith(from, id, call.kind, result);
+        if (RESPONSES_RESENT.has(call.kind)) this.#sendResponse(from, response, traffic, untilMs);
         else if (!this.#trySend(from, response, traffic))
-          this.#sendResponse(from, [RESPONSE, id, NO_ROOM, null], traffic, untilMs);
+          this.#sendResponse(from, failureResponse(id, NO_ROOM), traffic, untilMs);
       },
       (error: unknown) => {
         this.#executingCount--;
         // The write may still be waiting for the disk. End its permit, so that it is not applied after this failure.
         permit?.end();
-        this.#sendResponse(from, [RESPONSE, id, encodeFailure(error), null], traffic, untilMs);
+        this.#sendResponse(from, failureResponse(id, encodeFailure(error)), traffic, untilMs);
       },
     );
+  }
+
+  #responseWith(to: NodeName, id: number, kind: CallKind, result: Result<CallKind>): Message<'response'> {
+    try {
+      return { kind: 'response', id, failure: null, result: encodeResult(kind, result) };
+    } catch (error) {
+      if (!(error instanceof MalformedBytes)) return failureResponse(id, encodeFailure(error));
+      this.#links.logUnsendable(to, error);
+      return failureResponse(id, encodeFailure(malformedResponse(error)));
+    }
+  }
+
+  /** Fails the call to which a malformed request or response belongs. Other calls are not affected. */
+  onMalformed(from: NodeName, message: WireMessage, problem: MalformedBytes): void {
+    const [kind, id] = [kindOf(message), callIdOf(message)];
+    if (id === undefined) return;
+    if (kind === 'request') this.#links.send(from, failureResponse(id, encodeFailure(malformedRequest(problem))));
+    if (kind === 'response' && this.#pending.get(id)?.to === from) this.#settle(id)?.reject(malformedResponse(problem));
   }
 
   /** Cancels the response to a call that the caller has abandoned. */
@@ -369,9 +384,10 @@ export class Calls {
     this.#responses.get(`${from} ${id}`)?.cancel();
   }
 
-  #trySend(to: NodeName, response: CallResponse, traffic: Traffic): boolean {
+  #trySend(to: NodeName, response: Message<'response'>, traffic: Traffic): boolean {
     const transfer = this.#links.sendTracked(to, response, traffic);
-    if (transfer?.isPending) this.#responses.set(`${to} ${response[RESPONSE_FIELD.id]}`, transfer);
+    if (transfer instanceof MalformedBytes) return false;
+    if (transfer?.isPending) this.#responses.set(`${to} ${response.id}`, transfer);
     return transfer !== undefined;
   }
 
@@ -380,35 +396,8 @@ export class Calls {
   }
 
   /** Sends a response, and retries until the link accepts it, the peer disconnects, or the call has timed out. */
-  #sendResponse(to: NodeName, response: CallResponse, traffic: Traffic, untilMs: number): void {
+  #sendResponse(to: NodeName, response: Message<'response'>, traffic: Traffic, untilMs: number): void {
     if (this.#trySend(to, response, traffic) || !this.#links.isUp(to) || this.#clock.monotonicMs() >= untilMs) return;
     this.#clock.timer(RESEND_MS, () => this.#sendResponse(to, response, traffic, untilMs));
-  }
-}
-
-function encodeFailure(error: unknown): Failure {
-  if (!(error instanceof MeridianError))
-    return [
-      'INTERNAL',
-      'Another node failed with an internal error while it handled this request. Find the cause in the logs of the other nodes, and please report this bug.',
-      '{}',
-    ];
-  return [error.code, error.message.slice(0, 1000), JSON.stringify(error.figures).slice(0, 4000)];
-}
-
-function decodeFailure([code, detail, details]: Failure): MeridianError {
-  if (!isErrorCode(code))
-    return new MeridianError(
-      'INTERNAL',
-      'A peer returned an error that this version does not know. Upgrade this node.',
-    );
-  return new MeridianError(code, detail, parseDetails(details));
-}
-
-function parseDetails(text: string): Figures {
-  try {
-    return JSON.parse(text) as Figures;
-  } catch {
-    return {};
   }
 }

@@ -1,8 +1,9 @@
-import type { NodeName } from '@meridian/core/base/ids';
-import { type Message, ORIGIN, PING, PONG } from '@meridian/core/protocol/messages';
+import type { NodeName, StoreId } from '@meridian/core/base/ids';
 import { PROTOCOL_VERSION } from '@meridian/core/protocol/protocol';
+import { encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import { expect, it, vi } from 'vitest';
 import type { TransportHandler } from '../../ports/transport.ts';
+import { pingWith } from '../heartbeat/ping.testing.ts';
 import { stub } from '../store/context.testing.ts';
 import { ClusterGate } from './cluster-gate.ts';
 
@@ -11,18 +12,26 @@ const PEER = 'eu-1' as NodeName;
 it('a node is notified of a new connection once, before the verdict', async () => {
   const [start, onUp] = [vi.fn(), vi.fn()];
   const gate = new ClusterGate(stub({ start, isUp: () => true, send: () => true }));
-  gate.setMembership(stub({ origin: {}, update: () => false, recordPeerOrigin: () => {}, verdictOn: () => 'same' }));
+  gate.setMembership(
+    stub({
+      origin: { id: null, name: 'shop' },
+      update: () => false,
+      recordPeerOrigin: () => {},
+      verdictOn: () => 'same',
+    }),
+  );
   await gate.start(stub({ onUp }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
   wire.onUp(PEER, PROTOCOL_VERSION);
   expect(onUp).toHaveBeenCalledTimes(1);
-  wire.onMessage(PEER, [ORIGIN, null, 'shop', [], false, [], false]);
+  wire.onMessage(PEER, encodeMessage({ kind: 'origin', id: null, name: 'shop', wantsReply: false }));
   expect(onUp.mock.calls).toEqual([[PEER, PROTOCOL_VERSION]]);
 });
 
-const DATA = [PONG, 1] as Message;
-const origin = (wantsReply = false) => stub<Message>([ORIGIN, null, 'shop', [], false, ['eu.1'], wantsReply]);
-const heartbeat = (kind: number = PING) => [kind, 0, 'eu.2', 0, true, [['ap.1', 1]], 0, false] as unknown as Message;
+const DATA = encodeMessage({ kind: 'pong', wallMs: 1 });
+const origin = (wantsReply = false) =>
+  encodeMessage({ kind: 'origin', id: null, name: 'shop', storeId: 'eu.1' as StoreId, wantsReply });
+const heartbeat = () => encodeMessage(pingWith({ storeId: 'eu.2' as StoreId, isServing: false }));
 
 /** A gate with one connection. The peer gets the `verdict` once its origin is known. */
 function connect({ verdict = 'same', isStarted = true } = {}) {
@@ -32,7 +41,7 @@ function connect({ verdict = 'same', isStarted = true } = {}) {
   const gate = new ClusterGate(stub({ start, isUp, send }));
   gate.setMembership(
     stub({
-      origin: {},
+      origin: { id: null, name: 'shop' },
       update,
       recordPeerOrigin,
       onRejected,
@@ -43,7 +52,7 @@ function connect({ verdict = 'same', isStarted = true } = {}) {
   void (isStarted ? gate.start(node) : gate.listen());
   const wire: TransportHandler = start.mock.lastCall?.[0];
   wire.onUp(PEER, PROTOCOL_VERSION);
-  const receive = (...messages: Message[]) => {
+  const receive = (...messages: WireMessage[]) => {
     for (const message of messages) wire.onMessage(PEER, message);
   };
   return { gate, wire, node, send, isUp, meet: recordPeerOrigin, update, onRejected, receive };

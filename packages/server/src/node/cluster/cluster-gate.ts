@@ -1,6 +1,5 @@
 import type { NodeName, StoreId } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, ORIGIN, ORIGIN_FIELD, PING, PING_FIELD } from '@meridian/core/protocol/messages';
+import { decodeIfKind, encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import type { Lane, TransportHandler } from '../../ports/transport.ts';
 import type { Membership, StoreOrigin } from './membership.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
@@ -14,7 +13,7 @@ const BUFFERED_MAX = 256;
 /** A connection to a peer that awaits its verdict, or was rejected. Its messages are not delivered to the node. */
 interface Unadmitted {
   /** The buffered messages, which are delivered if the peer is admitted. */
-  readonly bufferedMessages: Message[];
+  readonly bufferedMessages: WireMessage[];
   /** Whether this node has been notified that the connection is up, and may send on it. */
   isUp: boolean;
 }
@@ -32,7 +31,7 @@ interface EarlyReport {
  * Keeps the data of two clusters from mixing, as when a node is started with the wrong disk. It wraps the transport,
  * and drops all messages from a peer whose store belongs to another cluster.
  *
- * Each connection starts with an ORIGIN message in both directions. A store's *origin* is the id and name of its
+ * Each connection starts with an `origin` message in both directions. A store's *origin* is the id and name of its
  * cluster, and its own id. `Membership` compares the origins and gives a *verdict*: the peer is
  * *admitted* if its cluster is the `same`. Until then, the peer's messages are buffered. So a node may send without
  * waiting for the verdict, and the check adds no round trip.
@@ -88,14 +87,14 @@ export class ClusterGate extends WrappedTransport {
     return this.listen();
   }
 
-  /** Requests the origin again from peers whose ORIGIN message may have been lost. */
+  /** Requests the origin again from peers whose `origin` message may have been lost. */
   onTick(): void {
     this.#applyVerdicts();
     // `true` asks the peer to reply with its own origin.
     for (const node of this.#unadmitted.keys()) this.#sendOrigin(node, true);
   }
 
-  send(to: NodeName, message: Message, lane?: Lane): boolean {
+  send(to: NodeName, message: WireMessage, lane?: Lane): boolean {
     return this.#isOpen(to) && this.inner.send(to, message, lane);
   }
 
@@ -116,12 +115,12 @@ export class ClusterGate extends WrappedTransport {
     if (isUp) this.#handler?.onUp(node, version);
   }
 
-  #onMessage(from: NodeName, message: Message): void {
-    if (message[KIND] === ORIGIN) {
-      const [, id, name] = message;
-      const [storeId] = message[ORIGIN_FIELD.storeIds];
+  #onMessage(from: NodeName, message: WireMessage): void {
+    const origin = decodeIfKind('origin', message);
+    if (origin) {
+      const { id, name, storeId, wantsReply } = origin;
       if (!this.#handler && !this.earlyReports.has(from)) this.earlyReports.set(from, { storeId, reachesStore: true });
-      if (message[ORIGIN_FIELD.wantsReply]) this.#sendOrigin(from, false);
+      if (wantsReply) this.#sendOrigin(from, false);
       this.#onOrigin(from, { id, name, storeId });
       return;
     }
@@ -131,11 +130,8 @@ export class ClusterGate extends WrappedTransport {
       return;
     }
     if (unadmitted.bufferedMessages.length < BUFFERED_MAX) unadmitted.bufferedMessages.push(message);
-    if (!this.#handler && message[KIND] === PING)
-      this.earlyReports.set(from, {
-        storeId: message[PING_FIELD.storeId],
-        reachesStore: message[PING_FIELD.isServing],
-      });
+    const ping = this.#handler ? undefined : decodeIfKind('ping', message);
+    if (ping) this.earlyReports.set(from, { storeId: ping.storeId, reachesStore: ping.isServing });
   }
 
   #onOrigin(node: NodeName, origin: StoreOrigin): void {
@@ -172,6 +168,6 @@ export class ClusterGate extends WrappedTransport {
 
   #sendOrigin(node: NodeName, wantsReply: boolean): void {
     const { id, name, storeId } = this.#membership.origin;
-    this.inner.send(node, [ORIGIN, id, name, [], false, storeId ? [storeId] : [], wantsReply]);
+    this.inner.send(node, encodeMessage({ kind: 'origin', id, name, storeId, wantsReply }));
   }
 }

@@ -8,7 +8,7 @@ import {
 } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
 import { type DataSize, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
-import type { AnnouncedLinks, AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedLinks, AnnouncedRollback } from '@meridian/core/protocol/ping';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ClaimReport } from '@meridian/core/replication/gc';
 import type { Timeline, UnusedTimeline } from '../../ports/store.ts';
@@ -205,7 +205,7 @@ export interface Unstreamed {
   readonly registers: boolean;
 }
 
-const ALL_STREAMED: Unstreamed = { records: false, registers: false };
+export const ALL_STREAMED: Unstreamed = { records: false, registers: false };
 
 /** A store's progress in an online layout change. */
 export interface LayoutProgress {

@@ -1,9 +1,9 @@
 import type { NodeName, RegionName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { LayoutNode } from '@meridian/core/cluster/placement/layout';
-import { HELLO, PING } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
+import { pingWith } from '../heartbeat/ping.testing.ts';
 import { PEER_TIMEOUT_MS, PING_MS } from '../runtime/limits.ts';
 import type { Peer } from './peer.ts';
 import { Peers } from './peers.ts';
@@ -35,7 +35,14 @@ function peersOfUs() {
     const met = peer(name);
     peers.onMessage(met.node);
     met.isUp = true;
-    return peers.recordHello(met, [HELLO, met.storeName, store, sequence as Sequence, true, []]);
+    return peers.recordHello(met, {
+      kind: 'hello',
+      storeName: met.storeName,
+      storeId: store,
+      sequence: sequence as Sequence,
+      isBootstrapped: true,
+      claims: [],
+    });
   };
   const passMs = async (ms: number): Promise<void> => {
     let isOver = false;
@@ -131,7 +138,10 @@ describe('a peer', () => {
     meet('eu-1', STORE, 3);
     expect(eu).toMatchObject({ storeId: STORE, sequence: 3, isBootstrapped: true });
     const claims: VersionVector = new Map([[OTHER, 4 as Sequence]]);
-    peers.recordPing(eu, [PING, 1, STORE, 8 as Sequence, false, [...claims], 0, true]);
+    peers.recordPing(
+      eu,
+      pingWith({ storeId: STORE, sequence: 8 as Sequence, isBootstrapped: false, claims: [...claims] }),
+    );
     expect(eu).toMatchObject({ storeId: STORE, sequence: 8, isBootstrapped: false, claims });
   });
 });
@@ -146,9 +156,15 @@ describe('a store that several nodes serve', () => {
     meet('eu-2');
     expect(peers.bestNodeOfStore(store)?.node).toBe('eu-2');
     // Its database responds to the other node, but not to this one.
-    peers.recordPing(peer('eu-2'), [PING, 1, peer('eu-2').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
+    peers.recordPing(
+      peer('eu-2'),
+      pingWith({ storeId: peer('eu-2').storeId as StoreId, sequence: 5 as Sequence, isServing: false }),
+    );
     expect(peers.bestNodeOfStore(store)?.node).toBe('eu-3');
-    peers.recordPing(peer('eu-3'), [PING, 1, peer('eu-3').storeId as StoreId, 5 as Sequence, true, [], 0, false]);
+    peers.recordPing(
+      peer('eu-3'),
+      pingWith({ storeId: peer('eu-3').storeId as StoreId, sequence: 5 as Sequence, isServing: false }),
+    );
     expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-2', true]);
     peer('eu-2').isUp = false;
     expect([peers.bestNodeOfStore(store)?.node, peers.isStoreLive(store)]).toEqual(['eu-3', true]);
@@ -196,14 +212,14 @@ describe('the age of what this store has of a peer', () => {
     await passMs(1_000);
     peers.recordRoundTrip(eu, 100);
     await passMs(300);
-    peers.recordPing(eu, [PING, 1, STORE, 5 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, pingWith({ storeId: STORE, sequence: 5 as Sequence }));
     peers.updateCaughtUpTimes(eu, appliedUpTo(4));
     expect(eu.caughtUpAsOfMs).toBeUndefined();
     await passMs(500);
     peers.updateCaughtUpTimes(eu, appliedUpTo(5));
     expect(eu.caughtUpAsOfMs).toBe(900);
     // Behind again: it stays as fresh as it was.
-    peers.recordPing(eu, [PING, 1, STORE, 6 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, pingWith({ storeId: STORE, sequence: 6 as Sequence }));
     peers.updateCaughtUpTimes(eu, appliedUpTo(5));
     expect(eu.caughtUpAsOfMs).toBe(900);
   });
@@ -215,7 +231,7 @@ describe('the age of what this store has of a peer', () => {
     await passMs(1_000);
     peers.recordRoundTrip(eu, 100);
     await passMs(60_000);
-    peers.recordPing(eu, [PING, 2, STORE, 5 as Sequence, true, [], 0, true]);
+    peers.recordPing(eu, pingWith({ storeId: STORE, sequence: 5 as Sequence }));
     peers.updateCaughtUpTimes(eu, () => 5 as Sequence);
     expect(eu.caughtUpAsOfMs).toBe(900);
   });

@@ -1,31 +1,17 @@
-import { MERGE, READ, READ_MANY, WRITE, WRITE_MANY } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  APPLIED,
-  REPLICATION_BATCH,
-  REPLICATION_BATCH_FIELD,
-  REQUEST,
-  REQUEST_FIELD,
-} from '@meridian/core/protocol/messages';
+import type { CallKind } from '@meridian/core/protocol/calls';
+import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { placeKeysDifferently } from '../layout/other-layout.testing.ts';
 
 const KEYS = Array.from({ length: 20 }, (_none, at) => `key-${at}`);
-const NAMES = {
-  [READ]: 'read',
-  [READ_MANY]: 'reads',
-  [MERGE]: 'merge',
-  [WRITE]: 'write',
-  [WRITE_MANY]: 'writes',
-} as Record<number, string>;
+const WATCHED: readonly CallKind[] = ['read', 'readMany', 'merge', 'write', 'writeMany'];
 
-/** Records the calls about keys, as "reads to eu-1". */
+/** Records the calls about keys, as "readMany to eu-1". */
 function watchCalls(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
   const calls: string[] = [];
   cluster.passes = (from, to, message) => {
-    if (message[KIND] === REQUEST && NAMES[message[REQUEST_FIELD.call][KIND]])
-      calls.push(`${NAMES[message[REQUEST_FIELD.call][KIND]]} to ${to}`);
+    if (message.kind === 'request' && WATCHED.includes(message.call.kind)) calls.push(`${message.call.kind} to ${to}`);
     return passes(from, to, message);
   };
   return calls;
@@ -42,14 +28,14 @@ describe('quorum reads of one event loop turn', () => {
       await cluster.settle();
       const calls = watchCalls(cluster);
       expect(await getAll(cluster, { level: 'quorum' })).toEqual(VALUES);
-      expect(calls).toEqual(['reads to eu-1']);
+      expect(calls).toEqual(['readMany to eu-1']);
     }));
 
   it('go on to the next replica if that one does not reply', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await putAll(cluster);
       await cluster.settle();
-      watchCalls(cluster, (_from, to, [kind]) => to !== 'eu-1' || kind !== REQUEST);
+      watchCalls(cluster, (_from, to, { kind }) => to !== 'eu-1' || kind !== 'request');
       const fromMs = cluster.time.nowMs;
       expect(await getAll(cluster, { level: 'quorum', timeoutMs: 5_000 })).toEqual(VALUES);
       expect(cluster.time.nowMs - fromMs).toBeLessThan(600);
@@ -89,10 +75,10 @@ describe('quorum writes', () => {
       expect(await codeOf(cluster.put('us-1', 'key', 'value', { level: 'quorum' }))).toBe('QUORUM_UNAVAILABLE');
     }));
 
-  it.each([REPLICATION_BATCH, APPLIED])('are sent by calls if messages of kind %i are lost', (lost) =>
+  it.each(['replicationBatch', 'applied'])('are sent by calls if messages of kind %s are lost', (lost) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.settle();
-      watchCalls(cluster, (_from, _to, [kind]) => kind !== lost);
+      watchCalls(cluster, (_from, _to, { kind }) => kind !== lost);
       await cluster.put('us-1', 'key', 'value', { level: 'quorum', timeoutMs: 5_000 });
       expect(await cluster.get('eu-1', 'key')).toEqual(['value']);
     }),
@@ -105,7 +91,7 @@ describe('forwarded writes of one event loop turn', () => {
       await cluster.settle();
       const calls = watchCalls(cluster);
       await putAll(cluster);
-      expect(calls).toEqual(['writes to us-2']);
+      expect(calls).toEqual(['writeMany to us-2']);
       expect(await getAll(cluster)).toEqual(VALUES);
       const { keyValues } = cluster.node('us-1').service;
       const edits = [...KEYS, ...KEYS.map((key) => `count-${key}`)].map((key) =>
@@ -116,6 +102,30 @@ describe('forwarded writes of one event loop turn', () => {
       );
       expect(await Promise.all(edits)).toEqual([...KEYS.map(() => 'refused'), ...KEYS.map(() => '1')]);
     }));
+
+  it('are one call also if they must be ordered with updates, and are applied in their order', () =>
+    onCluster({ us: 2 }, async (cluster) => {
+      await cluster.settle();
+      const ordered = { isOrderedWithUpdates: true };
+      const flags: unknown[] = [];
+      const calls = watchCalls(cluster, (_from, _to, message) => {
+        if (carries(message, 'writeMany')) flags.push(...message.call.writes.map((write) => write?.isOrdered));
+        return true;
+      });
+      const { keyValues } = cluster.node('us-1').service;
+      const increment = (key: string) =>
+        keyValues.edit('default', key, { kind: 'increment', by: 1 }, optionsOf(ordered));
+      const counts = KEYS.map(async (key) => {
+        const [, first, second] = await Promise.all([
+          cluster.put('us-1', key, '5', ordered),
+          increment(key),
+          increment(key),
+        ]);
+        return [first.counter, second.counter];
+      });
+      expect(await Promise.all(counts)).toEqual(KEYS.map(() => ['6', '7']));
+      expect([new Set(calls), new Set(flags)]).toEqual([new Set(['writeMany to us-2']), new Set([true])]);
+    }));
 });
 
 it('a busy store sends a follower few batches', () =>
@@ -123,12 +133,7 @@ it('a busy store sends a follower few batches', () =>
     await cluster.settle();
     const sentAtMs: number[] = [];
     cluster.passes = (from, to, message) => {
-      if (
-        from === 'us-1' &&
-        to === 'ap-1' &&
-        message[KIND] === REPLICATION_BATCH &&
-        message[REPLICATION_BATCH_FIELD.rows].length > 0
-      )
+      if (from === 'us-1' && to === 'ap-1' && message.kind === 'replicationBatch' && message.rows.length > 0)
         sentAtMs.push(cluster.time.nowMs);
       return true;
     };

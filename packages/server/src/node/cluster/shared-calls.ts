@@ -2,25 +2,11 @@
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
-import type { Shape } from '@meridian/core/base/shape';
-import {
-  BATCHED_CALLS_MAX,
-  type Call,
-  type EditedWriteResult,
-  editedWriteResult,
-  READ,
-  READ_MANY,
-  type ReadResult,
-  readManyResult,
-  readResult,
-  WRITE_MANY,
-  type WriteCall,
-  writeManyResult,
-} from '@meridian/core/protocol/calls';
-import type { Extras } from '@meridian/core/protocol/extra-fields';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import { BATCHED_CALLS_MAX } from '@meridian/core/protocol/calls/eventual';
 import type { Clock } from '../../ports/clock.ts';
 import { CALLS_PENDING_MAX } from '../runtime/limits.ts';
-import { CallFailed, type Calls } from './calls.ts';
+import { CallFailed, type Calls, UnsendableCall } from './calls.ts';
 import type { Peer } from './peer.ts';
 
 /** The fraction of its timeout that a request may lose by sharing a call with a request that has an earlier deadline. */
@@ -32,41 +18,39 @@ interface Requester {
   readonly deadline: { readonly atMs: number; readonly timeoutMs: number; readonly leftMs: number };
 }
 
-/** A kind of call that has one form for a single operation, and another for a batch. */
-interface Sharable<Operation, Result> {
-  /** The call for a single operation, with its optional fields (`Extras`). `result` validates the response. */
-  readonly singleCall: (operation: Operation) => readonly [Call, Extras];
-  readonly result: Shape<Result>;
-  /** The call for a batch. `results` validates the response, in which `null` marks an unexecuted operation. */
-  readonly batchCall: (operations: readonly Operation[]) => Call;
-  readonly results: Shape<readonly (Result | null)[]>;
+/** The calls that can be shared, each with the call that carries a batch of them. */
+interface BatchKinds {
+  readonly read: 'readMany';
+  readonly write: 'writeMany';
 }
 
-const READS: Sharable<RecordKey, ReadResult> = {
-  // `null`: the read has no session token.
-  singleCall: (key) => [[READ, key, null], []],
-  result: readResult,
-  batchCall: (keys) => [READ_MANY, keys],
-  results: readManyResult,
+/** A kind of call that has one form for a single operation, and another for a batch. */
+interface Sharable<Operation, Kind extends keyof BatchKinds> {
+  readonly singleCall: (operation: Operation) => Call & { readonly kind: Kind };
+  /** In the result of this call, `null` marks an unexecuted operation. */
+  readonly batchCall: (operations: readonly Operation[]) => Call & { readonly kind: BatchKinds[Kind] };
+}
+
+const READS: Sharable<RecordKey, 'read'> = {
+  singleCall: (key) => ({ kind: 'read', key }),
+  batchCall: (keys) => ({ kind: 'readMany', keys }),
 };
 
-const WRITES: Sharable<readonly [WriteCall, Extras], EditedWriteResult> = {
+const WRITES: Sharable<Call<'write'>, 'write'> = {
   singleCall: (write) => write,
-  result: editedWriteResult,
-  batchCall: (writes) => [WRITE_MANY, writes],
-  results: writeManyResult,
+  batchCall: (writes) => ({ kind: 'writeMany', writes }),
 };
 
-interface Member<Operation, Result> {
+interface Member<Operation, Kind extends keyof BatchKinds> {
   readonly operation: Operation;
   readonly requester: Requester;
-  readonly resolve: (result: Result | Promise<Result>) => void;
+  readonly resolve: (result: Result<Kind> | Promise<Result<Kind>>) => void;
   readonly reject: (error: unknown) => void;
 }
 
-interface Group<Operation, Result> {
+interface Group<Operation, Kind extends keyof BatchKinds> {
   readonly peer: Peer;
-  readonly members: Member<Operation, Result>[];
+  readonly members: Member<Operation, Kind>[];
   /** The call's deadline, which is the earliest deadline of its members. */
   atMs: number;
   /** The earliest deadline that all members can accept, given `DEADLINE_SHARE_LOST_MAX`. */
@@ -79,11 +63,11 @@ interface Group<Operation, Result> {
  * operations that need not wait for other nodes. It returns the others unexecuted, and they are resent individually.
  * If there is only one operation for a peer, it is also sent individually.
  */
-class SharedCalls<Operation, Result> {
-  readonly #kind: Sharable<Operation, Result>;
+class SharedCalls<Operation, Kind extends keyof BatchKinds> {
+  readonly #kind: Sharable<Operation, Kind>;
   readonly #calls: Calls;
   readonly #clock: Clock;
-  readonly #groups = new PendingBatch<Group<Operation, Result>[]>({
+  readonly #groups = new PendingBatch<Group<Operation, Kind>[]>({
     create: () => [],
     schedule: (send) => this.#clock.soon(send),
     send: (groups) => {
@@ -93,19 +77,19 @@ class SharedCalls<Operation, Result> {
   /** The number of operations in shared calls that are pending per peer. `Calls` counts a shared call as one. */
   readonly #pendingCounts = new WeakMap<Peer, number>();
 
-  constructor(kind: Sharable<Operation, Result>, calls: Calls, clock: Clock) {
+  constructor(kind: Sharable<Operation, Kind>, calls: Calls, clock: Clock) {
     this.#kind = kind;
     this.#calls = calls;
     this.#clock = clock;
   }
 
   /** @throws the same errors as `Calls.call` */
-  ask(peer: Peer, operation: Operation, requester: Requester): Promise<Result> {
+  ask(peer: Peer, operation: Operation, requester: Requester): Promise<Result<Kind>> {
     const { members } = this.#groupFor(peer, requester);
     return new Promise((resolve, reject) => void members.push({ operation, requester, resolve, reject }));
   }
 
-  #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Requester): Group<Operation, Result> {
+  #groupFor(peer: Peer, { deadline: { atMs, timeoutMs } }: Requester): Group<Operation, Kind> {
     const notBeforeMs = atMs - DEADLINE_SHARE_LOST_MAX * timeoutMs;
     const groups = this.#groups.open();
     for (const group of groups) {
@@ -120,8 +104,8 @@ class SharedCalls<Operation, Result> {
     return group;
   }
 
-  #send({ peer, members, atMs }: Group<Operation, Result>): void {
-    const first = members[0] as Member<Operation, Result>;
+  #send({ peer, members, atMs }: Group<Operation, Kind>): void {
+    const first = members[0] as Member<Operation, Kind>;
     if (members.length === 1) {
       first.resolve(this.#askAlone(peer, first.operation, first.requester));
       return;
@@ -140,7 +124,8 @@ class SharedCalls<Operation, Result> {
     const end = (): void => void this.#pendingCounts.set(peer, (this.#pendingCounts.get(peer) ?? 0) - members.length);
     const call = this.#kind.batchCall(members.map(({ operation }) => operation));
     const leftMs = Math.max(0, atMs - this.#clock.monotonicMs());
-    this.#calls.call(peer.node, first.requester.requestId, leftMs, call, this.#kind.results).then(
+    const calling = this.#calls.call<BatchKinds[Kind]>(peer.node, first.requester.requestId, leftMs, call);
+    (calling as Promise<readonly (Result<Kind> | null)[]>).then(
       (results) => {
         end();
         for (const [at, { operation, requester, resolve }] of members.entries())
@@ -148,14 +133,16 @@ class SharedCalls<Operation, Result> {
       },
       (error: unknown) => {
         end();
-        for (const { reject } of members) reject(error);
+        // One operation that cannot be sent must not fail the others.
+        for (const { operation, requester, resolve, reject } of members)
+          if (error instanceof UnsendableCall) resolve(this.#askAlone(peer, operation, requester));
+          else reject(error);
       },
     );
   }
 
-  #askAlone({ node }: Peer, operation: Operation, { requestId, deadline }: Requester): Promise<Result> {
-    const [call, extras] = this.#kind.singleCall(operation);
-    return this.#calls.call(node, requestId, deadline.leftMs, call, this.#kind.result, extras);
+  #askAlone({ node }: Peer, operation: Operation, { requestId, deadline }: Requester): Promise<Result<Kind>> {
+    return this.#calls.call<Kind>(node, requestId, deadline.leftMs, this.#kind.singleCall(operation));
   }
 }
 

@@ -1,5 +1,6 @@
-import { TROUBLED_LINKS_MAX } from '@meridian/core/protocol/extra-fields';
+import { decodeIfKind, encodeMessage } from '@meridian/core/protocol/wire';
 import { expect, it } from 'vitest';
+import { pingWith } from '../heartbeat/ping.testing.ts';
 import { troubledLinks } from './troubled-links.ts';
 
 function troubledAmong(all: readonly { node: string; isUp?: boolean; fullForMs?: number; via?: string }[]) {
@@ -18,11 +19,12 @@ it('announces the open links that are full or take a detour', () => {
     { node: 'd', via: 'a', isUp: false },
   ];
   expect(troubledAmong(all)).toEqual([
-    ['b', 3, null],
-    ['c', 0, 'a'],
+    { to: 'b', fullForSeconds: 3, via: null },
+    { to: 'c', fullForSeconds: 0, via: 'a' },
   ]);
 });
 
 it('announces no more than a ping may carry', () => {
-  expect(troubledAmong(Array(TROUBLED_LINKS_MAX + 1).fill({ node: 'b', via: 'a' }))).toHaveLength(TROUBLED_LINKS_MAX);
+  const troubledLinks = troubledAmong(Array(101).fill({ node: 'b', via: 'a' }));
+  expect(decodeIfKind('ping', encodeMessage(pingWith({ troubledLinks })))?.troubledLinks).toHaveLength(100);
 });

@@ -1,4 +1,4 @@
-import { type AnnouncedLinks, TROUBLED_LINKS_MAX } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedLinks } from '@meridian/core/protocol/ping';
 import type { Links } from '../links/links.ts';
 import type { Peers } from './peers.ts';
 
@@ -10,7 +10,7 @@ export function troubledLinks({ links, peers }: { readonly links: Links; readonl
   const troubled: AnnouncedLinks[number][] = [];
   for (const { node, isUp } of peers.all()) {
     const { fullForMs, via } = links.healthOf(node);
-    if (isUp && (fullForMs > 0 || via)) troubled.push([node, Math.round(fullForMs / 1_000), via]);
+    if (isUp && (fullForMs > 0 || via)) troubled.push({ to: node, fullForSeconds: Math.round(fullForMs / 1_000), via });
   }
-  return troubled.slice(0, TROUBLED_LINKS_MAX);
+  return troubled;
 }

@@ -1,7 +1,4 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { ORIGIN, PING } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { incrementRecord } from '@meridian/core/record/legacy/counter.testing';
@@ -9,6 +6,7 @@ import { parseAmount } from '@meridian/core/record/values/amount';
 import { describe, expect, it } from 'vitest';
 import { PROTOCOL_METADATA } from '../../ports/store.ts';
 import { codeOf, onCluster, optionsOf, type Regions, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { changePings } from '../heartbeat/ping.testing.ts';
 import { storedKey } from '../store/context.testing.ts';
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
@@ -102,7 +100,7 @@ describe('an upgrade from the previous release', () => {
     await onFormer(async (cluster) => {
       for (const node of NODES) await restart(cluster, node, PROTOCOL_VERSION);
       await cluster.settle();
-      cluster.passes = (from, _to, message) => from !== 'ap-1' || message[KIND] !== PING;
+      cluster.passes = (from, _to, message) => from !== 'ap-1' || message.kind !== 'ping';
       expect(await codeOf(cluster.node('us-1').service.upgrade.finish(optionsOf({ timeoutMs: 3_000 })))).toBe(
         'OUTCOME_UNKNOWN',
       );
@@ -238,14 +236,14 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       // It does not respond at the start, so only its connection shows what it accepts.
       cluster.split('us-1', 'eu-1');
       let isFinished = false;
-      const sentKinds = new Set<number>();
+      const sentKinds = new Set<string>();
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1') sentKinds.add(message[KIND]);
-        else if (message[KIND] === PING && !isFinished)
-          for (const extra of message.at(-1) as unknown as [number, unknown][])
-            if (extra[0] === EXTRA.versions) extra[1] = ['0.12.0', tooOld, tooOld];
+        if (from === 'us-1') sentKinds.add(message.kind);
         return true;
       };
+      changePings(cluster, 'eu-1', () =>
+        isFinished ? {} : { versions: { program: '0.12.0', madeBy: tooOld, needed: tooOld } },
+      );
       await restart(cluster, 'us-1', PROTOCOL_VERSION);
       cluster.simulated.network.heal();
       await cluster.time.sleep(TOLD_MS);
@@ -253,7 +251,7 @@ describe('a node of the previous release whose own upgrade is not finished', () 
       await cluster.time.sleep(TOLD_MS);
       const health = async () => JSON.stringify(await cluster.node('us-1').service.status.health());
       // A node that is still starting pings only after it has seen an origin.
-      expect([...sentKinds]).toEqual([ORIGIN]);
+      expect([...sentKinds]).toEqual(['origin']);
       expect(await health()).toMatch(/eu-1.*its upgrade to 0\.12\.0 is not finished.*Stop all nodes/);
       isFinished = true;
       await cluster.settle();

@@ -13,7 +13,7 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName, type StoreName } from '@meridian/core/base/ids';
-import type { AnnouncedVersions } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedVersions } from '@meridian/core/protocol/ping';
 import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -198,7 +198,8 @@ export class Upgrade implements UpgradeService {
 
   /** The versions of this program and its store, which every ping reports to the peers. */
   announcedVersions(): AnnouncedVersions {
-    return [this.#dependencies.program, this.#storedVersions.madeBy, this.#storedVersions.needed];
+    const { madeBy, needed } = this.#storedVersions;
+    return { program: this.#dependencies.program, madeBy, needed };
   }
 
   /** Enables the features that the peer reports as enabled, as far as this program supports them. */

@@ -1,12 +1,14 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { HELLO, type Message } from '@meridian/core/protocol/messages';
+import { MESSAGES } from '@meridian/core/protocol/messages';
 import { PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import { expect, it, vi } from 'vitest';
 import type { TransportHandler } from '../../ports/transport.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import { VersionGate } from './version-gate.ts';
 
 const OLD = 'old' as NodeName;
+const HELLO: WireMessage = [MESSAGES.hello.number];
 
 it('hides a node that accepts too old a version until it is admitted, and forgets it when it leaves', async () => {
   const [start, heard] = [vi.fn(), vi.fn()];
@@ -17,11 +19,10 @@ it('hides a node that accepts too old a version until it is admitted, and forget
   );
   await gate.start(stub({ onUp: heard, onDown: heard, onMessage: heard, onPartialMessage: heard }));
   const wire: TransportHandler = start.mock.lastCall?.[0];
-  const greeting = [HELLO] as unknown as Message;
   wire.onUp(OLD, PROTOCOL_VERSION_MIN);
   wire.onPartialMessage?.(OLD);
-  wire.onMessage(OLD, greeting);
-  expect([gate.isUp(OLD), gate.send(OLD, greeting)]).toEqual([false, false]);
+  wire.onMessage(OLD, HELLO);
+  expect([gate.isUp(OLD), gate.send(OLD, HELLO)]).toEqual([false, false]);
   wire.onDown(OLD, 'closed');
   expect(heard).not.toHaveBeenCalled();
   oldestVersion = PROTOCOL_VERSION_MIN;
@@ -32,5 +33,5 @@ it('hides a node that accepts too old a version until it is admitted, and forget
 
 it('reports a node that is not connected as down, and a message to it as not sent', () => {
   const gate = new VersionGate(stub({ isUp: () => false, send: () => false }), SILENT_LOG);
-  expect([gate.isUp(OLD), gate.send(OLD, [HELLO] as unknown as Message)]).toEqual([false, false]);
+  expect([gate.isUp(OLD), gate.send(OLD, HELLO)]).toEqual([false, false]);
 });

@@ -1,8 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { announcedVersions, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { HELLO, type Message, PING } from '@meridian/core/protocol/messages';
 import { PREVIOUS_RELEASE, PROTOCOL_VERSION_MIN } from '@meridian/core/protocol/protocol';
+import { decodeIfKind, kindOf, type WireMessage } from '@meridian/core/protocol/wire';
 import type { Log } from '../../ports/log.ts';
 import type { ConnectionRejection, Lane, Transport, TransportHandler } from '../../ports/transport.ts';
 import { WrappedTransport } from './wrapped-transport.ts';
@@ -16,7 +14,7 @@ const UNFINISHED_UPGRADE: ConnectionRejection = {
 /** A node of the previous release that is connected, but not admitted. */
 interface UnadmittedPeer {
   /** The peer's handshake message, which is delivered once the peer is admitted. */
-  hello?: Message;
+  hello?: WireMessage;
   isRejected?: true;
 }
 
@@ -59,15 +57,15 @@ export class VersionGate extends WrappedTransport {
       onMessage: (from, message) => {
         const waiting = this.#waiting.get(from);
         if (!waiting) handler.onMessage(from, message);
-        else if (message[KIND] === HELLO) waiting.hello = message;
-        else if (message[KIND] === PING) this.#admitOrReject(from, waiting, message, handler);
+        else if (kindOf(message) === 'hello') waiting.hello = message;
+        else if (kindOf(message) === 'ping') this.#admitOrReject(from, waiting, message, handler);
       },
     });
   }
 
-  #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: Message, handler: TransportHandler): void {
+  #admitOrReject(node: NodeName, waiting: UnadmittedPeer, ping: WireMessage, handler: TransportHandler): void {
     // The peer is admitted if its own release created its store (`madeBy`), or if its store requires it (`needed`).
-    const [, madeBy = 0, needed = 0] = readExtraField(ping, EXTRA.versions, announcedVersions) ?? [];
+    const { madeBy = 0, needed = 0 } = decodeIfKind('ping', ping)?.versions ?? {};
     if (Math.max(madeBy, needed) >= PROTOCOL_VERSION_MIN) {
       this.#waiting.delete(node);
       if (waiting.isRejected) handler.onRejected?.(node, undefined);
@@ -81,7 +79,7 @@ export class VersionGate extends WrappedTransport {
     }
   }
 
-  send(to: NodeName, message: Message, lane?: Lane): boolean {
+  send(to: NodeName, message: WireMessage, lane?: Lane): boolean {
     return !this.#waiting.has(to) && this.inner.send(to, message, lane);
   }
 

@@ -1,5 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
 import type { Lane, Transport, TransportHandler, TransportNode } from '../../ports/transport.ts';
 
 /** The base class of a transport that wraps another transport and hides some of its connections. */
@@ -11,7 +11,7 @@ export abstract class WrappedTransport implements Transport {
   }
 
   abstract start(handler: TransportHandler): Promise<void>;
-  abstract send(to: NodeName, message: Message, lane?: Lane): boolean;
+  abstract send(to: NodeName, message: WireMessage, lane?: Lane): boolean;
   abstract isUp(node: NodeName): boolean;
 
   isAwaitingPeers(): boolean {

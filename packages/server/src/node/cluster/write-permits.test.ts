@@ -1,12 +1,9 @@
-import { STATUS } from '@meridian/core/protocol/calls';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { PING, type Ping, PONG, type Pong, REQUEST, type Request } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { Sleeps } from '../runtime/sleeps.ts';
 import { WritePermits } from './write-permits.ts';
 
-const UNDATED: Request = [REQUEST, 7, 'r', 5_000, [STATUS]];
+const UNDATED = { id: 7, timeoutMs: 5_000 };
 
 // The monotonic clocks of the simulator all begin at the same moment. Those of real processes do not.
 describe.each([
@@ -20,11 +17,9 @@ describe.each([
       return new WritePermits(clock, new Sleeps(clock));
     };
     const [sender, receiver] = [endAt(senderMs), endAt(receiverMs)];
-    const plain = [PING, 0, 'a.b', 0, true, [], 0, true] as unknown as Ping;
-    const ping = (tookMs: number) =>
-      sender.onPing(withExtras(plain, [[EXTRA.monotonic, receiverMs + time.nowMs - tookMs]]));
+    const ping = (tookMs: number) => sender.onPing({ monotonicMs: receiverMs + time.nowMs - tookMs });
     const leftAfter = (tookMs: number): number => {
-      const request = withExtras(UNDATED, [[EXTRA.permit, sender.issue(1_000)]]);
+      const request = { ...UNDATED, permit: sender.issue(1_000) };
       time.nowMs += tookMs;
       return receiver.permitOfRequest(request).leftMs();
     };
@@ -47,7 +42,7 @@ describe.each([
 
   it('ends if the machine has slept, until a later ping gets a response', () => {
     const { time, receiver, ping, leftAfter } = connect();
-    const pong = () => withExtras<Pong>([PONG, 0], ping(0));
+    const pong = () => ({ permitRenewal: ping(0) });
     const held = pong();
     time.sleptMs = 6_000;
     expect(leftAfter(100)).toBe(0);

@@ -1,14 +1,4 @@
-import {
-  announcedMonotonic,
-  EXTRA,
-  type Extras,
-  type PermitRenewal,
-  permitRenewal,
-  readExtraField,
-  type SentPermit,
-  sentPermit,
-} from '@meridian/core/protocol/extra-fields';
-import type { Ping, Pong, Request } from '@meridian/core/protocol/messages';
+import type { Message, SentPermit } from '@meridian/core/protocol/messages';
 import type { Clock } from '../../ports/clock.ts';
 import type { WritePermit } from '../runtime/deadline.ts';
 import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
@@ -61,18 +51,17 @@ export class WritePermits {
   }
 
   /** Returns the renewal for the pong: the ping's own timestamp, and the id of the latest abandoned call. */
-  onPing(ping: Ping): Extras {
-    const peerClockMs = readExtraField(ping, EXTRA.monotonic, announcedMonotonic);
-    if (peerClockMs === undefined) return [];
+  onPing({ monotonicMs: peerClockMs }: Pick<Message<'ping'>, 'monotonicMs'>): Message<'pong'>['permitRenewal'] {
+    if (peerClockMs === undefined) return undefined;
     this.#samplesMs = [peerClockMs - this.#clock.monotonicMs(), ...this.#samplesMs].slice(0, PINGS_KEPT);
     this.#aheadMs = Math.max(...this.#samplesMs);
-    return [[EXTRA.permit, [peerClockMs, this.#givenUpHere] satisfies PermitRenewal]];
+    return { pingedAtMs: peerClockMs, givenUpTo: this.#givenUpHere };
   }
 
-  onPong(pong: Pong): void {
-    const [pingedAtMs = 0, abandonedCallId = 0] = readExtraField(pong, EXTRA.permit, permitRenewal) ?? [];
-    this.#renewedAtMs = Math.max(this.#renewedAtMs, pingedAtMs);
-    this.#givenUpThere = Math.max(this.#givenUpThere, abandonedCallId);
+  onPong({ permitRenewal }: Pick<Message<'pong'>, 'permitRenewal'>): void {
+    if (!permitRenewal) return;
+    this.#renewedAtMs = Math.max(this.#renewedAtMs, permitRenewal.pingedAtMs);
+    this.#givenUpThere = Math.max(this.#givenUpThere, permitRenewal.givenUpTo);
   }
 
   /** Records that this node has abandoned the call with this id, and all earlier calls. */
@@ -87,19 +76,21 @@ export class WritePermits {
   /** The permit for a write that this node sends now. Its send time is `null` until a ping shows the peer's clock. */
   issue(validForMs: number): SentPermit {
     const sentAtMs = this.#aheadMs === undefined ? null : this.#clock.monotonicMs() + this.#aheadMs;
-    return [sentAtMs && Math.max(0, Math.floor(sentAtMs)), Math.max(0, Math.floor(validForMs))];
+    return { sentAtMs: sentAtMs && Math.max(0, Math.floor(sentAtMs)), validMs: Math.max(0, Math.floor(validForMs)) };
   }
 
   /**
    * The permit of a write that has just arrived. A read-only transaction is sent without a permit. It gets one that
    * lasts for the request's timeout from now, and needs no renewal.
    */
-  permitOfRequest(request: Request): WritePermit {
-    const [, id, , timeoutMs] = request;
-    const sent = readExtraField(request, EXTRA.permit, sentPermit);
+  permitOfRequest({
+    id,
+    timeoutMs,
+    permit: sent,
+  }: Pick<Message<'request'>, 'id' | 'timeoutMs' | 'permit'>): WritePermit {
     const nowMs = this.#clock.monotonicMs();
-    const sentAtMs = sent ? Math.min(nowMs, sent[sentPermit.field.sentAtMs] ?? this.#openedAtMs) : nowMs;
-    const endMs = sentAtMs + USABLE_FRACTION * (sent?.[sentPermit.field.validMs] ?? timeoutMs);
+    const sentAtMs = sent ? Math.min(nowMs, sent.sentAtMs ?? this.#openedAtMs) : nowMs;
+    const endMs = sentAtMs + USABLE_FRACTION * (sent?.validMs ?? timeoutMs);
     const renewedAtMs = Math.max(this.#renewedAtMs, this.#openedAtMs);
     let isOver = false;
     return {

@@ -1,11 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import { flag } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
-import * as rpc from '@meridian/core/protocol/calls';
-import { EXTRA, readExtraField, requestEpoch, sentPermit } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
+import type { Call, CallKind, Result } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
 import { isForwardedWrite } from '../cluster/calls.ts';
 import type { CallHandler, CallHandlers } from '../cluster/handlers.ts';
 import type { LayoutManager } from '../layout/layout.ts';
@@ -24,26 +21,27 @@ interface Collaborators {
 }
 
 const NO_KEYS: readonly RecordKey[] = [];
-/** All single-key calls have their key at the same index, and all multi-key calls have their list of keys at the same index. */
-const KEY = rpc.READ_FIELD.key;
-const KEYS = rpc.REGISTER_FIELD.keys;
+
+type Request = Message<'request'>;
 
 /**
- * Whether a call must be rejected if its caller follows an incompatible layout. These calls are always served:
- * - those that distribute the layout itself, because they must reach nodes that follow a different one;
- * - those about status, backups and subscribers, inspections of a key (`DESCRIBE`), fetches of stored rows (`FETCH`),
- *   and queries for a shared database's latest transaction (`LATEST`).
+ * These calls are served even if their caller follows an incompatible layout: those about status, backups and
+ * subscribers, inspections of a key, fetches of stored rows, and queries for a shared database's latest transaction.
  */
-function dependsOnLayout(call: rpc.Call): boolean {
-  if (call[KIND] === rpc.MERGE) {
-    // The layout is stored under keys of the catalog, so a `MERGE` of only such rows may be distributing it.
-    const rows = call[rpc.MERGE_FIELD.rows];
-    return rows.length === 0 || !rows.every(([key]) => isInCatalog(key));
-  }
-  if (call[KIND] === rpc.SUBSCRIBERS || call[KIND] === rpc.DESCRIBE) return false;
-  return (
-    call[KIND] !== rpc.FETCH && call[KIND] !== rpc.STATUS && call[KIND] !== rpc.LATEST && call[KIND] !== rpc.BACKUP
-  );
+const INDEPENDENT_OF_LAYOUT: ReadonlySet<CallKind> = new Set([
+  'status',
+  'backup',
+  'subscribers',
+  'describe',
+  'fetch',
+  'latest',
+]);
+
+/** Whether a call must be rejected if its caller follows an incompatible layout. */
+function dependsOnLayout(call: Call): boolean {
+  // The layout is stored under keys of the catalog, and must reach the nodes that follow a different one.
+  if (call.kind === 'merge') return call.rows.length === 0 || !call.rows.every(([key]) => isInCatalog(key));
+  return !INDEPENDENT_OF_LAYOUT.has(call.kind);
 }
 
 /**
@@ -63,12 +61,12 @@ export class PeerCalls {
   }
 
   /** A forwarded write has a `permit`, which expires when its caller may have stopped waiting for it. */
-  onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
-    const call = request[REQUEST_FIELD.call];
+  onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<Result<CallKind>> {
+    const { call, epoch = 0 } = request;
     // A stopping node serves only fetches marked `isDeciding`. One replica runs a key's read-modify-writes, such as
     // increments. The replica that takes over that role sends such a fetch, so that it builds on this store's last
     // commits.
-    if (this.#context.lifecycle.isStopping && !readExtraField(request, EXTRA.isDeciding, flag))
+    if (this.#context.lifecycle.isStopping && !(call.kind === 'fetch' && call.isDeciding))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),
       );
@@ -81,7 +79,6 @@ export class PeerCalls {
       );
     if (permit?.leftMs() === 0 || this.#mayBeAbandoned(from, request)) return Promise.reject(permitExpired());
     // The epoch numbers the phases of layout changes. It is 0 until the first such change.
-    const epoch = readExtraField(request, EXTRA.epoch, requestEpoch) ?? 0;
     if (epoch !== this.#context.catalog.layout.epoch && dependsOnLayout(call))
       return this.#onOtherEpoch(from, request, epoch, permit);
     // `hasDifferentPlacement`: the two nodes' layouts would put keys on different stores.
@@ -101,11 +98,9 @@ export class PeerCalls {
    * connection's first ping.
    */
   #mayBeAbandoned(from: NodeName, request: Request): boolean {
-    const call = request[REQUEST_FIELD.call];
-    if (!isForwardedWrite(call) || readExtraField(request, EXTRA.permit, sentPermit)?.[sentPermit.field.sentAtMs])
-      return false;
+    if (!isForwardedWrite(request.call) || request.permit?.sentAtMs) return false;
     const { clock, peers, sleeps } = this.#context;
-    const [peer, ms] = [peers.get(from), Math.min(request[REQUEST_FIELD.timeoutMs], PEER_TIMEOUT_MS)];
+    const [peer, ms] = [peers.get(from), Math.min(request.timeoutMs, PEER_TIMEOUT_MS)];
     if (!peer) return false;
     // `mayHaveWaitedUnread` detects a pause of this process, and `sleptSinceMs` a suspension of the whole machine.
     const lastContactMs = Math.max(peer.ackedPingSentAtMs, peer.connectedAtMs);
@@ -116,12 +111,17 @@ export class PeerCalls {
    * Handles a call from a node in another phase of a layout change. Adjacent phases are compatible. A caller that
    * is further behind is rejected, because it may count the wrong replicas as a majority.
    */
-  async #onOtherEpoch(from: NodeName, request: Request, epoch: number, permit?: WritePermit): Promise<unknown> {
+  async #onOtherEpoch(
+    from: NodeName,
+    request: Request,
+    epoch: number,
+    permit?: WritePermit,
+  ): Promise<Result<CallKind>> {
     const { layoutNews } = this.#collaborators;
     // If the caller is in a later phase, learn that phase first. This store must know a phase before it makes Paxos
     // promises or reports anything in that phase.
     if (layoutNews.comparePhase(from, epoch) === 'ahead')
-      await layoutNews.fetchLayoutFrom(from, request[REQUEST_FIELD.timeoutMs]).catch(() => undefined);
+      await layoutNews.fetchLayoutFrom(from, request.timeoutMs).catch(() => undefined);
     const fit = layoutNews.comparePhase(from, epoch);
     if (fit === 'fits') return this.#dispatch(from, request, permit);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
@@ -131,15 +131,15 @@ export class PeerCalls {
     );
   }
 
-  #dispatch(from: NodeName, request: Request, permit?: WritePermit): Promise<unknown> {
-    const [, _id, requestId, timeoutMs, call] = request;
+  #dispatch(from: NodeName, request: Request, permit?: WritePermit): Promise<Result<CallKind>> {
+    const { requestId, timeoutMs, call } = request;
     const unknownKeys = this.#unknownKeysOf(call);
     const deadline = new Deadline(this.#context.clock, timeoutMs, permit);
-    const handler = (this.#handlers[call[KIND]] as CallHandler | undefined) ?? this.#rejectUnknown;
+    const handler = this.#handlers[call.kind] as CallHandler;
     if (unknownKeys.length === 0) return handler(call, from, request, deadline);
     // The namespace may be so new that only the caller knows it. Look it up first, or this store would
     // wrongly report that it has no data.
-    const isPaxosBatch = call[KIND] === rpc.REGISTER;
+    const isPaxosBatch = call.kind === 'register';
     const lookups = unknownKeys.map((key) => {
       const learning = this.#collaborators.namespaces.learnNamespaceOfKey(key, requestId, timeoutMs);
       // In a batch of Paxos messages, a failed lookup of one namespace must not fail the keys of the others.
@@ -149,27 +149,33 @@ export class PeerCalls {
   }
 
   /** The keys of a call whose namespace this node does not know. */
-  #unknownKeysOf(call: rpc.Call): readonly RecordKey[] {
+  #unknownKeysOf(call: Call): readonly RecordKey[] {
     const { catalog } = this.#context;
-    switch (call[KIND]) {
-      case rpc.READ:
-      case rpc.WRITE:
-      case rpc.CHANGE:
-      case rpc.CONSULT:
-      case rpc.DIGESTS:
-      case rpc.INSPECT:
-      case rpc.RESOLVE:
-        return catalog.knowsNamespaceOf(call[KEY]) ? NO_KEYS : [call[KEY]];
-      case rpc.REGISTER:
-      case rpc.READ_STEP:
-        return this.#oneKeyPerUnknownNamespace(call[KEYS]);
-      case rpc.WRITE_STEP:
-        return this.#oneKeyPerUnknownNamespace(call[rpc.WRITE_STEP_FIELD.accesses].map(([[, key]]) => key));
-      case rpc.MERGE:
-        return call[rpc.MERGE_FIELD.rows].filter(([key]) => !catalog.knowsNamespaceOf(key)).map(([key]) => key);
+    switch (call.kind) {
+      case 'read':
+      case 'change':
+      case 'consult':
+      case 'inspect':
+      case 'resolve':
+        return this.#ifUnknown(call.key);
+      case 'write':
+        return this.#ifUnknown(call.write.key);
+      case 'digests':
+        return this.#ifUnknown(call.after);
+      case 'register':
+      case 'readStep':
+        return this.#oneKeyPerUnknownNamespace(call.keys);
+      case 'writeStep':
+        return this.#oneKeyPerUnknownNamespace(call.accesses.map(({ write }) => write.key));
+      case 'merge':
+        return call.rows.filter(([key]) => !catalog.knowsNamespaceOf(key)).map(([key]) => key);
       default:
         return NO_KEYS;
     }
+  }
+
+  #ifUnknown(key: RecordKey): readonly RecordKey[] {
+    return this.#context.catalog.knowsNamespaceOf(key) ? NO_KEYS : [key];
   }
 
   /** Picks one key from each namespace that this node does not know. */
@@ -186,28 +192,16 @@ export class PeerCalls {
    * know it yet. That store may still hold values whose tombstones this store has removed. Merging the
    * response with its own data could resurrect those deleted values.
    */
-  #isReadByRetiredStore(from: NodeName, call: rpc.Call): boolean {
+  #isReadByRetiredStore(from: NodeName, call: Call): boolean {
     const { peers } = this.#context;
     const peer = peers.get(from);
     // Serve the reads of a retired store that is being bootstrapped again. It knows that it was retired,
     // and trusts the other replicas over its own data.
     if (!peer?.isBootstrapped || !peers.isRetired(peer)) return false;
-    // The responses to all these calls can contain values. `REGISTER` is a batch of Paxos messages.
-    if (call[KIND] === rpc.REGISTER || call[KIND] === rpc.READ_MANY) return !call[KEYS].every(isInCatalog);
-    if (call[KIND] === rpc.SCAN_BACK || call[KIND] === rpc.READ_STEP || call[KIND] === rpc.WATCH) return true;
-    return (
-      // The catalog stays readable. So do scans for fingerprints of rows, which contain no values.
-      (call[KIND] === rpc.READ && !isInCatalog(call[KEY])) ||
-      (call[KIND] === rpc.SCAN && !call[rpc.SCAN_FIELD.isFingerprints])
-    );
+    // The responses to all these calls can contain values. `register` is a batch of Paxos messages.
+    if (call.kind === 'register' || call.kind === 'readMany') return !call.keys.every(isInCatalog);
+    if (call.kind === 'scanBack' || call.kind === 'readStep' || call.kind === 'watch') return true;
+    // The catalog stays readable. So do scans for fingerprints of rows, which contain no values.
+    return (call.kind === 'read' && !isInCatalog(call.key)) || (call.kind === 'scan' && !call.isFingerprints);
   }
-
-  /** A newer release may send call kinds that this release does not know. */
-  readonly #rejectUnknown: CallHandler = () =>
-    Promise.reject(
-      new MeridianError(
-        'NOT_BUILT',
-        `${this.#context.self.node} does not know this call from another node, which may run a newer version. Upgrade all nodes to the same version.`,
-      ),
-    );
 }

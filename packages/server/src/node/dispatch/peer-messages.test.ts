@@ -1,8 +1,7 @@
-import { FETCH, MERGE } from '@meridian/core/protocol/calls';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import * as wire from '@meridian/core/protocol/messages';
+import { NO_SEQUENCE, type StoreId } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { expect, it } from 'vitest';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { placeKeysDifferently } from '../layout/other-layout.testing.ts';
@@ -12,25 +11,33 @@ const TWO_REGIONS = { us: 1, eu: 1 };
 /** No node gets to this number by itself. */
 const STREAM = 999;
 
-function deliver(cluster: TestCluster, from: string, message: wire.Message): void {
-  expect(cluster.simulated.network.send(cluster.member(from).name, cluster.member('us-1').name, message)).toBe(true);
+function deliver(cluster: TestCluster, from: string, message: Message): void {
+  expect(
+    cluster.simulated.network.send(cluster.member(from).name, cluster.member('us-1').name, encodeMessage(message)),
+  ).toBe(true);
 }
 
 /** Lets `from` ask us-1 for all its records. Returns how us-1 reacts. */
 async function askForStream(cluster: TestCluster, from: string, epoch = 0) {
-  const follow = [wire.FOLLOW, cluster.storeId('us-1'), cluster.storeId(from), 0, 0, true, STREAM];
-  const message = withExtras(wire.checkMessage(follow), [[EXTRA.epoch, epoch]]);
-  const sent: wire.Message[] = [];
+  const message: Message = {
+    kind: 'follow',
+    origin: cluster.storeId('us-1') as StoreId,
+    follower: cluster.storeId(from) as StoreId,
+    cursor: NO_SEQUENCE,
+    claim: NO_SEQUENCE,
+    isBootstrap: true,
+    stream: STREAM,
+    epoch,
+  };
+  const sent: Message[] = [];
   cluster.simulated.network.inspect = (sender, to, one) => sender === 'us-1' && to === from && sent.push(one);
   deliver(cluster, from, message);
   await cluster.time.sleep(1_500);
   return {
-    streams: sent.some(
-      (one) => one[KIND] === wire.REPLICATION_BATCH && one[wire.REPLICATION_BATCH_FIELD.stream] === STREAM,
-    ),
-    answersPings: sent.some((one) => one[KIND] === wire.PONG),
-    sendsRows: sent.some((one) => carries(one, MERGE)),
-    fetchesRows: sent.some((one) => carries(one, FETCH)),
+    streams: sent.some((one) => one.kind === 'replicationBatch' && one.stream === STREAM),
+    answersPings: sent.some((one) => one.kind === 'pong'),
+    sendsRows: sent.some((one) => carries(one, 'merge')),
+    fetchesRows: sent.some((one) => carries(one, 'fetch')),
   };
 }
 
@@ -63,11 +70,11 @@ it('takes only heartbeats from a disk whose loss was accepted', () =>
 
 it('exchanges no data with a node whose cluster file differs', () =>
   onCluster(TWO_REGIONS, async (cluster) => {
-    const held: wire.ReplicationBatch[] = [];
+    const held: Message<'replicationBatch'>[] = [];
     let stream = 0;
     cluster.passes = (from, _to, message) => {
-      if (from === 'us-1' && message[KIND] === wire.FOLLOW) [, , , , , , stream] = message;
-      return from === 'us-1' || message[KIND] !== wire.REPLICATION_BATCH || !held.push(message);
+      if (from === 'us-1' && message.kind === 'follow') stream = message.stream;
+      return from === 'us-1' || message.kind !== 'replicationBatch' || !held.push(message);
     };
     await cluster.put('eu-1', 'key', 'value');
     await cluster.time.sleep(200);
@@ -76,7 +83,7 @@ it('exchanges no data with a node whose cluster file differs', () =>
     cluster.passes = () => true;
     expect(held).not.toEqual([]);
     // A sender that does not know yet that the files differ would send this on the present stream.
-    deliver(cluster, 'eu-1', wire.checkMessage(held[0]!.with(wire.REPLICATION_BATCH_FIELD.stream, stream)));
+    deliver(cluster, 'eu-1', { ...held[0]!, stream });
     expect(await askForStream(cluster, 'eu-1')).toMatchObject({ streams: false, answersPings: true });
     expect(heldAt(cluster, 'us-1')).toBe(0);
   }));

@@ -1,13 +1,14 @@
+import type { MalformedBytes } from '@meridian/core/base/bytes';
 import type { NodeName } from '@meridian/core/base/ids';
-import { EXTRA, readExtraField, requestEpoch } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import * as wire from '@meridian/core/protocol/messages';
-import type { ConnectionRejection, TransportHandler } from '../../ports/transport.ts';
+import type { Message, MessageKind } from '@meridian/core/protocol/messages';
+import type { WireMessage } from '@meridian/core/protocol/wire';
+import type { ConnectionRejection } from '../../ports/transport.ts';
 import { UNAVAILABLE } from '../cluster/grade.ts';
 import type { MessageHandler, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { Heartbeat } from '../heartbeat/heartbeat.ts';
 import type { LayoutManager } from '../layout/layout.ts';
+import type { LinkHandler } from '../links/links.ts';
 import type { Replication } from '../replication/replication.ts';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -29,10 +30,10 @@ interface Collaborators {
 const LAYOUT_FETCH_MS = 2_000;
 
 /** Passes each peer message to the subsystem that handles it. A handler's error is logged, and never reaches the transport. */
-export class PeerMessages implements TransportHandler {
+export class PeerMessages implements LinkHandler {
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
-  readonly #handlers: Partial<Readonly<Record<wire.MessageKind, MessageHandler>>>;
+  readonly #handlers: Partial<Readonly<Record<MessageKind, MessageHandler>>>;
   /** Connected nodes that are in no layout known to this node, with their protocol versions. */
   readonly #strangers = new Map<NodeName, number>();
 
@@ -98,64 +99,67 @@ export class PeerMessages implements TransportHandler {
     this.#context.peers.onMessage(from);
   }
 
-  onMessage(from: NodeName, message: wire.Message): void {
+  onMessage(from: NodeName, message: Message): void {
     try {
       this.#dispatch(from, message);
     } catch (error) {
       this.#context.log.error(
-        { event: 'peer.message_failed', peer: from, kind: message[KIND], reason: (error as Error).message },
+        { event: 'peer.message_failed', peer: from, kind: message.kind, reason: (error as Error).message },
         'failed to process a message from a peer; the message was dropped',
       );
     }
+  }
+
+  onMalformed(from: NodeName, message: WireMessage, problem: MalformedBytes): void {
+    this.#context.calls.onMalformed(from, message, problem);
   }
 
   /**
    * Whether a peer may subscribe to this store's changes: the peer and this node must follow compatible layouts. Otherwise this
    * node would omit keys that the peer holds, and the peer would still count their writes as received. A rejected peer retries.
    */
-  #mayFollow(from: NodeName, message: wire.Follow): boolean {
+  #mayFollow(from: NodeName, message: Message<'follow'>): boolean {
     const { layoutNews } = this.#collaborators;
     // The epoch numbers the phases of layout changes. `fit` says whether the peer is behind, ahead or compatible.
-    const fit = layoutNews.comparePhase(from, readExtraField(message, EXTRA.epoch, requestEpoch) ?? 0);
+    const fit = layoutNews.comparePhase(from, message.epoch ?? 0);
     if (fit === 'behind') layoutNews.sendLayoutTo(from);
     if (fit === 'ahead')
       inBackground(this.#context.log, 'learning the layout', layoutNews.fetchLayoutFrom(from, LAYOUT_FETCH_MS));
     return fit === 'fits';
   }
 
-  #dispatch(from: NodeName, message: wire.Message): void {
+  #dispatch(from: NodeName, message: Message): void {
     const { peers, calls } = this.#context;
     const peer = peers.onMessage(from);
     if (!peer) {
       // From a node outside the layout, accept only responses to calls. A node that was removed from the
       // layout sends such a response to confirm that it knows of its removal.
-      if (message[KIND] === wire.RESPONSE) calls.onResponse(from, message);
+      if (message.kind === 'response') calls.onResponse(from, message);
       // A node that waits to be added has no data yet. One with data was removed, and may have been down at that time.
-      if (message[KIND] === wire.PING && message[wire.PING_FIELD.isBootstrapped])
-        this.#collaborators.layoutNews.sendLayoutTo(from);
+      if (message.kind === 'ping' && message.isBootstrapped) this.#collaborators.layoutNews.sendLayoutTo(from);
       return;
     }
-    if (peer.isFenced && !isHeartbeat(message[KIND])) return;
-    if (isReply(message[KIND])) peers.recordReply(peer);
-    // With `FOLLOW`, a peer subscribes to this store's replication stream. A peer `hasDifferentPlacement` if its
+    if (peer.isFenced && !isHeartbeat(message.kind)) return;
+    if (isReply(message.kind)) peers.recordReply(peer);
+    // With `follow`, a peer subscribes to this store's replication stream. A peer `hasDifferentPlacement` if its
     // layout and this node's would put keys on different stores.
-    if (message[KIND] === wire.FOLLOW) {
+    if (message.kind === 'follow') {
       this.#collaborators.notices.onPeerReconnected();
       if (!this.#mayFollow(from, message) || peer.hasDifferentPlacement) return;
     }
     // Drop the changes of a peer that places keys differently. It may not know yet that the layouts differ.
-    if (message[KIND] === wire.REPLICATION_BATCH && peer.hasDifferentPlacement) return;
-    this.#handlers[message[KIND]]?.(message, peer);
-    if (message[KIND] === wire.HELLO || message[KIND] === wire.PING) this.#context.rejections.onGreeted(peer);
+    if (message.kind === 'replicationBatch' && peer.hasDifferentPlacement) return;
+    this.#handlers[message.kind]?.(message, peer);
+    if (message.kind === 'hello' || message.kind === 'ping') this.#context.rejections.onGreeted(peer);
   }
 }
 
-function isHeartbeat(kind: wire.MessageKind): boolean {
-  return kind === wire.HELLO || kind === wire.PING || kind === wire.PONG;
+function isHeartbeat(kind: MessageKind): boolean {
+  return kind === 'hello' || kind === 'ping' || kind === 'pong';
 }
 
 /** Whether a peer sends this kind of message only as a reply, which proves that it receives this node's messages. */
-function isReply(kind: wire.MessageKind): boolean {
-  // `APPLIED` acknowledges a replication batch.
-  return kind === wire.PONG || kind === wire.RESPONSE || kind === wire.APPLIED;
+function isReply(kind: MessageKind): boolean {
+  // `applied` acknowledges a replication batch.
+  return kind === 'pong' || kind === 'response' || kind === 'applied';
 }

@@ -1,6 +1,4 @@
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { ABSENT } from '@meridian/core/protocol/calls';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it, vi } from 'vitest';
@@ -40,8 +38,8 @@ it.each([
   ['it must be bootstrapped again', false, {}, { isBootstrapped: false }],
 ])('a store without a key lets a peer remove it if %s: %s', (_name, expected, before, during) =>
   onStore(async (alone) => {
-    const [, claims, [isAbsent]] = await absentAt(alone, before, during).onCall([ABSENT, [key]]);
-    expect(claims.length > 0 && isAbsent).toBe(expected);
+    const { claims, areAbsent } = await absentAt(alone, before, during).onCall({ kind: 'absent', keys: [key] });
+    expect(claims.size > 0 && areAbsent[0]).toBe(expected);
   }),
 );
 
@@ -68,11 +66,11 @@ it.each([
   [['is no replica', 'lacks it'], true],
 ])('after a copy from stores of which each %j, a value is removed: %s', async (sources, isRemoved) => {
   const update = vi.fn().mockResolvedValue(new Set());
-  const call = async (source: string) => [
-    source,
-    source === 'is bootstrapping' ? [] : vectorToWire(vector({ 'eu.a': 1 })),
-    [source === 'lacks it' || source === 'has lost rows'],
-  ];
+  const call = async (source: string) => ({
+    storeId: source,
+    claims: vector(source === 'is bootstrapping' ? {} : { 'eu.a': 1 }),
+    areAbsent: [source === 'lacks it' || source === 'has lost rows'],
+  });
   const absent = new AbsentRecords(
     stub({
       calls: { call: call as never },

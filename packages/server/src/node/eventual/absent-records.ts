@@ -1,9 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, namespaceIdOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { ABSENT, type AbsentCall, type AbsentResult, absentResult } from '@meridian/core/protocol/calls';
-import type { Extras } from '@meridian/core/protocol/extra-fields';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, encodeRecord, isDeadAt } from '@meridian/core/record/codec/record-codec';
 import { withoutCollectedByPeer } from '@meridian/core/replication/gc';
@@ -64,7 +62,7 @@ export class AbsentRecords {
    * distinguish a removed key from one that has not arrived yet. They are read before the lookup, or they could cover a
    * write that arrived just after it.
    */
-  async onCall([, keys]: AbsentCall): Promise<AbsentResult> {
+  async onCall({ keys }: Call<'absent'>): Promise<Result<'absent'>> {
     const { store, catalog, localStore, appliedSequences } = this.#context;
     const { id } = store;
     // This store can vouch for its data if it is bootstrapped and has lost no writes, both before and after the lookup.
@@ -77,7 +75,7 @@ export class AbsentRecords {
     // Check that the database was not rolled back. If it has lost commits, it lacks records that were never deleted.
     await store.shared?.refresh();
     const canVouch = wasCounted && this.#context.status.countsTowardQuorum && store.id === id;
-    return [id, canVouch ? vectorToWire(claims) : [], areAbsent];
+    return { storeId: id, claims: canVouch ? claims : EMPTY_VECTOR, areAbsent };
   }
 
   /** Asks a peer which of these keys it lacks. @throws CallFailed, MeridianError */
@@ -85,17 +83,10 @@ export class AbsentRecords {
     { node }: Peer,
     keys: readonly RecordKey[],
     { requestId, timeoutMs }: RequestOptions,
-    extras?: Extras,
   ): Promise<Absence> {
-    const [id, entries, areAbsent] = await this.#context.calls.call(
-      node,
-      requestId,
-      timeoutMs,
-      [ABSENT, keys],
-      absentResult,
-      extras,
-    );
-    return { id, claims: vectorFromWire(entries), keys: keys.filter((_key, at) => areAbsent[at] === true) };
+    const { calls } = this.#context;
+    const { storeId, claims, areAbsent } = await calls.call(node, requestId, timeoutMs, { kind: 'absent', keys });
+    return { id: storeId, claims, keys: keys.filter((_key, at) => areAbsent[at] === true) };
   }
 
   /**

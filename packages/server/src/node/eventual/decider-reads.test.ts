@@ -1,6 +1,5 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { READ_STEP } from '@meridian/core/protocol/calls';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import { expect, it, vi } from 'vitest';
@@ -13,7 +12,9 @@ import { DeciderReads } from './decider-reads.ts';
 /** A node without a replica. The decider responds after 10 ms, and a read at the level of the request finds another write. */
 function besideDecider() {
   const clock = { ...manualClock(), monotonicMs: () => 10 * call.mock.calls.length, timer: () => () => {} };
-  const call = vi.fn().mockResolvedValue(['eu.a', 5, [encodeRecord(record([sibling(dot('eu.a', 1))]))]]);
+  const call = vi
+    .fn()
+    .mockResolvedValue({ storeId: 'eu.a', stalenessMs: 5, records: [encodeRecord(record([sibling(dot('eu.a', 1))]))] });
   const [read, end] = [vi.fn().mockResolvedValue({ record: record([sibling(dot('ap.a', 1))]) }), vi.fn()];
   const reads = new DeciderReads(
     stub({
@@ -46,12 +47,15 @@ it('a result of the decider ages on its way, and a higher level adds to it', asy
 it('ends an unused reservation here and at the decider', () => {
   const { reads, request, call, end } = besideDecider();
   reads.endReservation([storedKey('a')], 'mine', request);
-  expect([end.mock.lastCall, call.mock.lastCall?.[3]]).toEqual([['mine'], [READ_STEP, [], 'mine']]);
+  expect([end.mock.lastCall, call.mock.lastCall?.[3]]).toEqual([
+    ['mine'],
+    { kind: 'readStep', keys: [], reservationName: 'mine' },
+  ]);
 });
 
 it('decides no key of which it is no replica', async () => {
   const { reads, request } = besideDecider();
   await expect(
-    reads.onCall('eu' as NodeName, [READ_STEP, [storedKey('a')], null], '', request.deadline),
+    reads.onCall('eu' as NodeName, { kind: 'readStep', keys: [storedKey('a')] }, '', request.deadline),
   ).rejects.toThrow('holds no replica');
 });

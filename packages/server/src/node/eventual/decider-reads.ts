@@ -1,5 +1,5 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { READ_STEP, type ReadStepCall, type ReadStepResult, readStepResult } from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { mergeRecords } from '@meridian/core/record/merge/merge';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -103,18 +103,18 @@ export class DeciderReads {
     this.#reservations.end(reservation);
     const [peer] = keys.length > 0 ? routeToDecider(this.#context, keys).peers : [];
     if (peer)
-      calls.call(peer.node, requestId, timeoutMs, [READ_STEP, [], reservation], readStepResult).catch(() => undefined);
+      calls.call(peer.node, requestId, timeoutMs, { kind: 'readStep', keys: [], reservationName: reservation }).catch(() => undefined);
   }
 
-  /** Serves a peer's `READ_STEP`. Returns this store's id, the staleness (`null` if unknown), and the records. */
+  /** Serves a peer's `readStep`. */
   async onCall(
     from: NodeName,
-    [, keys, reservation]: ReadStepCall,
+    { keys, reservationName: reservation }: Call<'readStep'>,
     requestId: string,
     deadline: Deadline,
-  ): Promise<ReadStepResult> {
+  ): Promise<Result<'readStep'>> {
     const { catalog, localStore, peers } = this.#context;
-    if (reservation !== null && keys.length === 0) this.#reservations.end(reservation);
+    if (reservation !== undefined && keys.length === 0) this.#reservations.end(reservation);
     if (!keys.every((key) => catalog.isReplicaHere(key))) throw noReplicaHere();
     const { timeoutMs } = deadline;
     const request = {
@@ -122,18 +122,18 @@ export class DeciderReads {
       level: 'eventual',
       timeoutMs,
       deadline,
-      reservationName: reservation ?? undefined,
+      reservationName: reservation,
     } as const;
-    if (reservation !== null && keys.length > 0 && peers.nodesSharingOwnStore().some(({ node }) => node === from)) {
+    if (reservation !== undefined && keys.length > 0 && peers.nodesSharingOwnStore().some(({ node }) => node === from)) {
       // The caller shares this store, and reads the database itself. So it gets the reservation, but no records.
       await this.#reservations.takeOnThisNode(reservation, keys, request);
-      return [localStore.storeId, null, []];
+      return { storeId: localStore.storeId, stalenessMs: null, records: [] };
     }
     try {
       // `true` is `isForPeer`. `checkStepBytesLimit` throws `NotAtomic` once too many bytes have been read.
       const found = await this.#readHere(keys, request, keys.length === 1 ? undefined : checkStepBytesLimit, true);
       const records = found.map(({ record }) => (record ? encodeRecord(record) : null));
-      return [localStore.storeId, found[0]?.stalenessMs ?? null, records];
+      return { storeId: localStore.storeId, stalenessMs: found[0]?.stalenessMs ?? null, records };
     } catch (error) {
       // `null` tells the caller that the records are too large for one response.
       if (error instanceof NotAtomic) return null;
@@ -169,18 +169,17 @@ export class DeciderReads {
     countBytes: ByteCounter,
   ): Promise<Outcomes | null> {
     const { calls, clock } = this.#context;
-    const { requestId, deadline, reservationName: reservation = null } = request;
+    const { requestId, deadline, reservationName } = request;
     const startedAtMs = clock.monotonicMs();
     const result = await calls.call(
       peer.node,
       requestId,
       deadline.leftMs,
-      [READ_STEP, keys, reservation],
-      readStepResult,
+      { kind: 'readStep', keys, reservationName },
     );
     // `null` means that the records are too large for one response.
     if (!result) return null;
-    const [store, peerStalenessMs, records] = result;
+    const { storeId: store, stalenessMs: peerStalenessMs, records } = result;
     countBytes?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
     const hops = [finishedHop(this.#context, peer, startedAtMs)];
     const stalenessMs =

@@ -1,8 +1,6 @@
 // The entry file of eventual/: reads and writes of eventual namespaces.
 
 import type { RecordKey } from '@meridian/core/base/ids';
-import { READ, READ_MANY, READ_STEP, WRITE, WRITE_MANY, WRITE_STEP } from '@meridian/core/protocol/calls';
-import { REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { NodeContext } from '../store/context.ts';
 import { AbsentRecords } from './absent-records.ts';
@@ -41,9 +39,7 @@ export interface Eventual {
   readonly deciderReads: DeciderReads;
   readonly recordWrites: RecordWrites;
   readonly absentRecords: AbsentRecords;
-  readonly calls: CallHandlers<
-    (typeof READ | typeof READ_MANY | typeof READ_STEP) | (typeof WRITE | typeof WRITE_MANY | typeof WRITE_STEP)
-  >;
+  readonly calls: CallHandlers<'read' | 'readMany' | 'readStep' | 'write' | 'writeMany' | 'writeStep'>;
 }
 
 /** Builds the components that read and write the records of eventual namespaces. */
@@ -67,14 +63,12 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
     recordWrites,
     absentRecords,
     calls: {
-      // A `_MANY` call batches independent operations. A `_STEP` call reads or writes several keys atomically.
-      [READ]: (call, _from, _request, deadline) => recordReads.onCall(call, deadline),
-      [READ_MANY]: ([, keys]) => recordReads.onManyCall(keys),
-      [READ_STEP]: (call, from, request, deadline) =>
-        deciderReads.onCall(from, call, request[REQUEST_FIELD.requestId], deadline),
-      [WRITE]: (call, from, request, deadline) => recordWrites.onCall(from, request, call, deadline),
-      [WRITE_MANY]: (call, _from, request, deadline) => recordWrites.onManyCall(request, call, deadline),
-      [WRITE_STEP]: (call, from, request, deadline) => recordWrites.onStepCall(from, request, call, deadline),
+      read: (call, _from, _request, deadline) => recordReads.onCall(call, deadline),
+      readMany: ({ keys }) => recordReads.onManyCall(keys),
+      readStep: (call, from, { requestId }, deadline) => deciderReads.onCall(from, call, requestId, deadline),
+      write: (call, from, { requestId }, deadline) => recordWrites.onCall(from, call, requestId, deadline),
+      writeMany: (call, _from, { requestId }, deadline) => recordWrites.onManyCall(call, requestId, deadline),
+      writeStep: (call, from, { requestId }, deadline) => recordWrites.onStepCall(from, call, requestId, deadline),
     },
   };
 }

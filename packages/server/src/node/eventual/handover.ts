@@ -1,8 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NodeName, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { hasNewerWriteAt } from '@meridian/core/record/merge/update';
@@ -155,14 +153,14 @@ export class Handover {
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
     const { calls, clock } = this.#context;
     let haveAllResponded = true;
-    // An announcement is a `FETCH` of the keys' rows, marked `isDeciding`. If `isAwaited` is false, the neighbour gets
+    // An announcement is a `fetch` of the keys' rows, marked `isDeciding`. If `isAwaited` is false, the neighbour gets
     // the short timeout, and the update proceeds even without its response.
     const ask = ({ node }: Peer, isAwaited: boolean): Promise<WireRows> => {
       const timeoutMs = Math.ceil(
         Math.min(isAwaited ? NEIGHBOUR_FETCH_TIMEOUT_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4),
       );
       return calls
-        .call(node, request.requestId, timeoutMs, [FETCH, keys], fetchResult, [[EXTRA.isDeciding, true]])
+        .call(node, request.requestId, timeoutMs, { kind: 'fetch', keys, isDeciding: true })
         .catch((error: unknown) => {
           if (isAwaited && error instanceof CallFailed) haveAllResponded = false;
           return [];

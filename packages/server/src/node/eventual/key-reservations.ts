@@ -1,5 +1,4 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { READ_STEP, readStepResult } from '@meridian/core/protocol/calls';
 import type { CancelTimer } from '../../ports/clock.ts';
 import { WELL } from '../cluster/grade.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
@@ -69,9 +68,9 @@ export class KeyReservations {
 
   /** Requests a reservation from another node of this store. With no keys, ends the reservation. */
   #reserveAtNode(node: NodeName, name: string, keys: readonly RecordKey[], timeoutMs: number): Promise<unknown> {
-    // `READ_STEP` normally reads too, but between nodes of one store it only reserves. `'turn'` is the request id.
+    // `readStep` normally reads too, but between nodes of one store it only reserves. `'turn'` is the request id.
     return this.#context.calls
-      .call(node, 'turn', timeoutMs, [READ_STEP, keys, name], readStepResult)
+      .call(node, 'turn', timeoutMs, { kind: 'readStep', keys, reservationName: name })
       .catch(() => undefined);
   }
 

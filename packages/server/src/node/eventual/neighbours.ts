@@ -8,8 +8,7 @@ import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
 import type { Replica } from '@meridian/core/cluster/placement/by-distance';
 import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { UNAVAILABLE, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
@@ -156,7 +155,7 @@ export function fetchFrom(
   const responses: WireRows[] = [];
   return new Promise((resolve) => {
     const asking = askedNeighbours.map(async ({ node }) => {
-      const rows = await calls.call(node, requestId, timeoutMs, [FETCH, keys], fetchResult);
+      const rows = await calls.call(node, requestId, timeoutMs, { kind: 'fetch', keys });
       if (responses.push(rows) === needed) resolve([...responses]);
     });
     void Promise.allSettled(asking).then(() => resolve(responses));

@@ -1,3 +1,4 @@
+import type { StoreId } from '@meridian/core/base/ids';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it, vi } from 'vitest';
@@ -26,7 +27,7 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
     events.push('asked');
     const bytes = isAtPeer && !removed ? encodeRecord(RECORD) : null;
     if (isRemovedMeanwhile) removed ??= {};
-    return [bytes, 'eu.a', true, 0] as const;
+    return { record: bytes, storeId: 'eu.a' as StoreId, isCounted: true, stalenessMs: 0 };
   };
   const readBefore = new ReadBeforeWrite(
     stub({

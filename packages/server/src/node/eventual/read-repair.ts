@@ -1,5 +1,4 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { type QuorumRead, staleReplicas } from '@meridian/core/replication/quorums/read';
 import { REPAIR_WAIT_MS } from '../runtime/limits.ts';
@@ -23,7 +22,7 @@ export function repairReplicas(
     const repaired =
       store === self.store
         ? localStore.merge([{ key, bytes }])
-        : peer && calls.call(peer.node, requestId, REPAIR_WAIT_MS, [MERGE, [[key, bytes]]], mergeResult);
+        : peer && calls.call(peer.node, requestId, REPAIR_WAIT_MS, { kind: 'merge', rows: [[key, bytes]] });
     repaired?.catch((error: unknown) =>
       log.debug(
         { event: 'repair.read_repair_failed', requestId, store, reason: (error as Error).message },

@@ -1,8 +1,5 @@
 // @module-tag ci
 
-import { MERGE, READ } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../../../test/simulation/cluster/member.ts';
@@ -13,7 +10,7 @@ type Process = Member['process'];
 const noChangesTo =
   (node: string): TestCluster['passes'] =>
   (_from, to, message) =>
-    !(to === node && message[KIND] === REPLICATION_BATCH);
+    !(to === node && message.kind === 'replicationBatch');
 
 describe('a quorum read', () => {
   it('does not count a replica that was still being bootstrapped when it read the key', () =>
@@ -26,9 +23,9 @@ describe('a quorum read', () => {
       let mayFill = false;
       // Otherwise us-1 itself would send the value to eu-1.
       cluster.passes = (from, to, message) =>
-        message[KIND] === REPLICATION_BATCH
+        message.kind === 'replicationBatch'
           ? to === 'ap-1' && mayFill
-          : !(from === 'us-1' && to === 'eu-1' && message[KIND] === RESPONSE);
+          : !(from === 'us-1' && to === 'eu-1' && message.kind === 'response');
       cluster.heal();
       await cluster.start('ap-1');
       const { node, store } = cluster.member('ap-1').process as NonNullable<Process>;
@@ -93,7 +90,7 @@ describe('a quorum read', () => {
       let merges = 0;
       const stale = noChangesTo('eu-1');
       cluster.passes = (from, to, message) => {
-        if (carries(message, MERGE) && to === 'eu-1') merges += 1;
+        if (carries(message, 'merge') && to === 'eu-1') merges += 1;
         return stale(from, to, message);
       };
       await cluster.put('us-1', 'other', 'value');
@@ -121,7 +118,7 @@ describe('a quorum read', () => {
 
   it('fails if too few replicas reply, and ignores late replies', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, to, message) => !(to === 'us-1' && message[KIND] === RESPONSE);
+      cluster.passes = (_from, to, message) => !(to === 'us-1' && message.kind === 'response');
       expect(await codeOf(cluster.get('us-1', 'key', { level: 'quorum', timeoutMs: 300 }))).toBe('QUORUM_UNAVAILABLE');
       cluster.passes = () => true;
       await cluster.settle();
@@ -139,7 +136,7 @@ describe('an eventual read without a local replica', () => {
       await cluster.settle();
       let asked = '';
       cluster.passes = (from, to, message) => {
-        if (from !== 'ap-1' || !carries(message, READ)) return true;
+        if (from !== 'ap-1' || !carries(message, 'read')) return true;
         asked ||= to;
         return to !== asked;
       };
@@ -177,7 +174,7 @@ describe('a session', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       // ap receives messages from eu, and not from us.
       cluster.passes = (from, to, message) =>
-        !(from === 'us-1' && to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
+        !(from === 'us-1' && to === 'ap-1' && message.kind === 'replicationBatch');
       const first = await cluster.put('us-1', 'cause', '1', { level: 'session' });
       const second = await cluster.put('eu-1', 'effect', '2', { level: 'session', session: first.head.session });
       await cluster.time.sleep(300);

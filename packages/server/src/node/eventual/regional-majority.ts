@@ -5,9 +5,7 @@
 import { namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
 import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
-import { BATCHED_CALLS_MAX, FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
+import { BATCHED_CALLS_MAX } from '@meridian/core/protocol/calls/eventual';
 import { UNAVAILABLE } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
@@ -123,7 +121,7 @@ export class RegionalMajority {
     const { appliedSequences, calls, clock } = this.#context;
     const found = new Map<RecordKey, Versions>();
     const unasked = this.#sourcesOf(stores, needed);
-    const extras: Extras = isReplica ? [[EXTRA.knownWrites, vectorToWire(appliedSequences.claimsIncludingOwn())]] : [];
+    const knownWrites = isReplica ? appliedSequences.claimsIncludingOwn() : undefined;
     const untilMs = clock.monotonicMs() + NEIGHBOUR_FETCH_TIMEOUT_MS;
     let [missingCount, pendingCount] = [needed, 0];
     const ask = (count: number): void => {
@@ -134,9 +132,7 @@ export class RegionalMajority {
             node,
             requestId,
             Math.max(1, Math.ceil(untilMs - clock.monotonicMs())),
-            [FETCH, [...keys]],
-            fetchResult,
-            extras,
+            { kind: 'fetch', keys: [...keys], knownWrites },
           )
           .then((rows) => {
             for (const [key, bytes] of rows) found.set(key, [...(found.get(key) ?? NO_VERSIONS), bytes]);

@@ -10,7 +10,6 @@ import type { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
 import { type Replica, regionsOf } from '@meridian/core/cluster/placement/by-distance';
 import { hasQuorum, type Quorum } from '@meridian/core/cluster/placement/quorum';
-import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import {
   addDurable,
   addWriteFailure,
@@ -297,7 +296,7 @@ async function mergeAt(
   for (let peer = peers.bestNodeOfStore(store); peer; peer = findUntriedNode(peers, store, triedPeers)) {
     triedPeers.add(peer);
     try {
-      await calls.call(peer.node, request.requestId, request.deadline.leftMs, [MERGE, [[key, bytes]]], mergeResult);
+      await calls.call(peer.node, request.requestId, request.deadline.leftMs, { kind: 'merge', rows: [[key, bytes]] });
       return peer;
     } catch (error) {
       failure = error;

@@ -1,4 +1,3 @@
-import { MERGE } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -25,7 +24,7 @@ describe('the level strong in an eventual namespace', () => {
       await cluster.settle();
       // The write reaches no other store: its outcome is unknown.
       cluster.passes = (from, _to, message) =>
-        !(from === 'us-1' && (isChosenNotice(message) || carries(message, MERGE)));
+        !(from === 'us-1' && (isChosenNotice(message) || carries(message, 'merge')));
       expect(await codeOf(cluster.put('us-1', 'key', 'new', { ...strong, timeoutMs: 300 }))).toBe('OUTCOME_UNKNOWN');
       cluster.split('eu-1', 'ap-1');
       const read = await cluster.node('eu-1').service.keyValues.get('default', 'key', optionsOf(strong));
@@ -44,7 +43,7 @@ describe('the level strong in an eventual namespace', () => {
       const inHaste = optionsOf({ ...strong, timeoutMs: 300 });
       // It reaches no other store: its outcome is unknown.
       cluster.passes = (from, _to, message) =>
-        !(from === 'us-1' && (isChosenNotice(message) || carries(message, MERGE)));
+        !(from === 'us-1' && (isChosenNotice(message) || carries(message, 'merge')));
       const change = cluster.node('us-1').service.keyValues.delete('default', 'key', undefined, inHaste);
       expect(await codeOf(change)).toBe('OUTCOME_UNKNOWN');
       for (const far of ['sa-1', 'af-1']) cluster.split('eu-1', far);

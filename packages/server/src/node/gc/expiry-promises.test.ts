@@ -1,11 +1,9 @@
 import { namespaceIdOf } from '@meridian/core/base/ids';
 import { CATALOG_NAMESPACE } from '@meridian/core/cluster/definitions/namespace-definition';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it, vi } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
+import { changePings } from '../heartbeat/ping.testing.ts';
 import { SILENT_LOG, stub } from '../store/context.testing.ts';
 import { onStore } from '../store/store.testing.ts';
 import { ExpiryPromises } from './expiry-promises.ts';
@@ -126,8 +124,8 @@ describe('the promise not to prolong expired values', () => {
       await cluster.time.sleep(MINUTE_MS);
       cluster.wipe('ap-1');
       // The new disk reads eu-1 first, which still has the record.
-      cluster.passes = (from, _to, [kind]) =>
-        from !== 'us-1' || kind !== REPLICATION_BATCH || holding(cluster, 'session').includes('ap-1');
+      cluster.passes = (from, _to, { kind }) =>
+        from !== 'us-1' || kind !== 'replicationBatch' || holding(cluster, 'session').includes('ap-1');
       await cluster.start('ap-1');
       while (!cluster.node('ap-1').metrics().isFilled) await cluster.time.sleep(1);
       await restartAloneWithSlowClock(cluster, 'ap-1');
@@ -158,12 +156,7 @@ describe('the promise not to prolong expired values', () => {
   it('is not assumed of a node that gives none', { tags: 'ci' }, () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await stopRemovingAt(cluster, 'ap-1');
-      cluster.passes = (from, _to, message) => {
-        if (from !== 'ap-1' || message[KIND] !== PING) return true;
-        const extras = message.at(-1) as unknown as [number, unknown][];
-        extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.expiryPromise));
-        return true;
-      };
+      changePings(cluster, 'ap-1', () => ({ expiryPromiseMs: undefined }));
       await put(cluster, 'us-1', 'session', 5);
       await cluster.time.sleep(2 * MINUTE_MS);
       expect(holding(cluster, 'session')).toEqual(NODES);

@@ -6,7 +6,6 @@
 
 import type { Sequence } from '@meridian/core/base/ids';
 import { KEEP_DELETED_SECONDS_DEFAULT } from '@meridian/core/cluster/placement/namespace';
-import { REMOVED, TOMBSTONES } from '@meridian/core/protocol/calls';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { AbsentRecords } from '../eventual/absent-records.ts';
 import type { Purge } from '../namespaces/purge.ts';
@@ -92,7 +91,7 @@ export interface Gc {
    * `mayFinishWithout` says whether that may be done without the given unreachable stores.
    */
   readonly removeAbsent: RemoveAbsent;
-  readonly calls: CallHandlers<typeof TOMBSTONES | typeof REMOVED>;
+  readonly calls: CallHandlers<'tombstones' | 'removed'>;
   /** `wiring/background-tasks.ts` describes and orders these tasks. */
   readonly tasks: Readonly<Record<'claimReports' | 'expiryPromises' | 'removal' | 'erasure', BackgroundTask>>;
 }
@@ -148,8 +147,8 @@ export function buildGc(context: Dependencies, collaborators: Collaborators, opt
       await promises.adoptHighestPromise();
     },
     calls: {
-      [TOMBSTONES]: (call) => removalProtocol.handleRemovalRequest(call),
-      [REMOVED]: (call) => handleRemovedCall(context, call),
+      tombstones: (call) => removalProtocol.handleRemovalRequest(call),
+      removed: (call) => handleRemovedCall(context, call),
     },
     tasks: { claimReports: reports, expiryPromises: promises.job, removal: collector.job, erasure: erasure.job },
   };

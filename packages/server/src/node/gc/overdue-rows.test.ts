@@ -1,6 +1,7 @@
+import { CALLS, type Call } from '@meridian/core/protocol/calls';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
-import { expect, it } from 'vitest';
+import { assert, expect, it } from 'vitest';
 import { storedKey, stub } from '../store/context.testing.ts';
 import { findRemovableOverdueRows } from './overdue-rows.ts';
 
@@ -37,4 +38,27 @@ it.each<[string, string, Partial<typeof WELL>]>([
     expiryCutoffMs,
   );
   expect(removable.length > 0 ? 'goes' : 'stays').toBe(expected);
+});
+
+it('checks more expired rows than fit into one call', async () => {
+  const rows = Array.from({ length: 25_000 }, (_none, at) => ({
+    key: storedKey(`${at}`),
+    record: expiredAt(1_000),
+    blockingStores: ['eu'],
+  }));
+  const prolonged = storedKey('20000');
+  const fetch = async (_node: unknown, _requestId: unknown, _timeout: unknown, call: Call) => {
+    assert(call.kind === 'fetch');
+    // Like the real sender, this throws if the call breaks a limit.
+    CALLS.fetch.call.encode(call);
+    return call.keys.includes(prolonged) ? [[prolonged, expiredAt(99_000, 2)]] : [];
+  };
+  const removable = await findRemovableOverdueRows(
+    stub({ peers: { bestNodeOfStore: () => WELL, isLive: () => true }, calls: { call: fetch } }),
+    stub({ latestUsableReport: () => ({ id: 'eu.a', claims: vector({ 'us.a': 1 }) }) }),
+    rows.map((row) => stub(row)),
+    WELL.expiryCutoffMs,
+  );
+  expect(removable.length).toBe(rows.length - 1);
+  expect(removable.some((row) => row.key === prolonged)).toBe(false);
 });

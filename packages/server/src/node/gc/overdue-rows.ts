@@ -1,5 +1,5 @@
 import type { RecordKey, StoreName } from '@meridian/core/base/ids';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
+import { RECORD_KEYS_MAX } from '@meridian/core/protocol/fields';
 import { descends } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
@@ -38,7 +38,10 @@ export async function findRemovableOverdueRows(
   const possiblyChanged = new Set<RecordKey>();
   for (const store of new Set(overdue.flatMap(({ blockingStores }) => blockingStores))) {
     const rowsToCheck = overdue.filter(({ blockingStores }) => blockingStores.includes(store));
-    for (const key of await fetchPossiblyChangedKeys(context, store, rowsToCheck)) possiblyChanged.add(key);
+    for (let at = 0; at < rowsToCheck.length; at += RECORD_KEYS_MAX) {
+      const batch = rowsToCheck.slice(at, at + RECORD_KEYS_MAX);
+      for (const key of await fetchPossiblyChangedKeys(context, store, batch)) possiblyChanged.add(key);
+    }
   }
   return overdue.filter(({ key }) => !possiblyChanged.has(key));
 }
@@ -69,9 +72,7 @@ async function fetchPossiblyChangedKeys(
   const peer = peers.bestNodeOfStore(store);
   const response =
     peer &&
-    (await calls
-      .call(peer.node, 'removal', { timeoutMs: TIMEOUT_MS }, [FETCH, keys], fetchResult)
-      .catch(() => undefined));
+    (await calls.call(peer.node, 'removal', { timeoutMs: TIMEOUT_MS }, { kind: 'fetch', keys }).catch(() => undefined));
   if (!response) return keys;
   const peerRecords = new Map(response);
   const isChanged = ({ key, vector }: RemovableRow): boolean => {

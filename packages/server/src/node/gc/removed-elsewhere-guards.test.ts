@@ -3,8 +3,6 @@ import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
-import { REMOVED } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
 import { describe, expect, it, vi } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import { buildChosenValueRow } from '../namespaces/chosen-rows.ts';
@@ -63,10 +61,10 @@ async function learn(store: Store, { ap = 'lacks', row = register(5), mayLack = 
     },
     calls: {
       call: async (node, _id, _timeout, call) => {
-        const claims = stateOf(node) === 'claims nothing' ? [] : [['eu.a', 9]];
-        if (call[KIND] === REMOVED) return [node, [[[FLOOR.round, FLOOR.version], claims]]];
+        const claims = new Map(stateOf(node) === 'claims nothing' ? [] : [['eu.a', 9]]);
+        if (call.kind === 'removed') return { storeId: node, summaries: [{ floor: FLOOR, vector: claims }] };
         if (given.writtenMeanwhile) await putRow(store, KEY, given.writtenMeanwhile);
-        return [node, claims, [stateOf(node) !== 'holds']];
+        return { storeId: node, claims, areAbsent: [stateOf(node) !== 'holds'] };
       },
     },
   });

@@ -1,7 +1,6 @@
 import { namespaceIdOf, plainKeyOf } from '@meridian/core/base/ids';
 import { majorityQuorum } from '@meridian/core/cluster/placement/quorum';
 import { ballot, value } from '@meridian/core/consensus/paxos/register.testing';
-import { REGISTER, REMOVED } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
@@ -37,8 +36,8 @@ describe('the last step of a bootstrap', () => {
         let isEnding = false;
         const scans = holdBack(cluster, 'eu-2', 'scan', (from) => isEnding && from.startsWith(LOCKS.in));
         cluster.passes = (from, _to, message) => {
-          if (from === 'eu-2' && carries(message, REMOVED)) isEnding = true;
-          return !(from === 'eu-1' && carries(message, REMOVED) && !isEnding);
+          if (from === 'eu-2' && carries(message, 'removed')) isEnding = true;
+          return !(from === 'eu-1' && carries(message, 'removed') && !isEnding);
         };
         await cluster.put('eu-2', 'young', 'one');
         await cluster.time.sleep(100);
@@ -50,7 +49,7 @@ describe('the last step of a bootstrap', () => {
         // Only the shared store has the value so far, because the proposer's disk is slow after it has stored its promise.
         let updates = 0;
         const slowDisk = holdBack(cluster, 'us-1', 'update', (keys) => keys.endsWith('lock') && ++updates > 1);
-        cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, REGISTER));
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, 'register'));
         const written = cluster.put('us-1', 'lock', 'taken', LOCKS);
         await until(cluster, 'the shared store has accepted', hasLock);
         scans.release();
@@ -90,7 +89,9 @@ it.each<[string, Partial<typeof VOUCHING>, boolean]>([
         lostKeys: { isUnrecoverable: () => false },
         localStore: { removedRegisters: { forget: () => {} } },
         storeChunks: { onRemoved: () => {} },
-        calls: { call: async () => ['eu.a', hasClaims ? [['eu.a', 1]] : [], [true]] },
+        calls: {
+          call: async () => ({ storeId: 'eu.a', claims: new Map(hasClaims ? [['eu.a', 1]] : []), areAbsent: [true] }),
+        },
         peers: {
           otherStores: () => [['eu'], ['ap']],
           isStoreServing: () => true,

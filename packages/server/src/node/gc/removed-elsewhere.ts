@@ -26,16 +26,7 @@ import { satisfiesQuorum } from '@meridian/core/cluster/placement/quorum';
 import { decodeBallots, decodeRegister, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { floorNeededToRemove, highestFloor } from '@meridian/core/consensus/paxos/floor';
 import { isAbsent } from '@meridian/core/consensus/paxos/register';
-import {
-  ABSENT,
-  absentResult,
-  REMOVED,
-  type RemovedCall,
-  type RemovedResult,
-  removalSummary,
-  removedResult,
-} from '@meridian/core/protocol/calls';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR, meet } from '@meridian/core/record/causality/version-vector';
 import { decodeScope, encodeScope, mergeRemovedWrites } from '@meridian/core/replication/removed-writes';
 import type { StoredRow } from '../../ports/store.ts';
@@ -59,19 +50,17 @@ const TIMEOUT_MS = 10_000;
 /** Sends a bootstrapping peer both summaries of what this store has garbage-collected, for each requested namespace. */
 export async function handleRemovedCall(
   context: Pick<Dependencies, 'localStore' | 'store'>,
-  [, namespaces]: RemovedCall,
-): Promise<RemovedResult> {
+  { namespaces }: Call<'removed'>,
+): Promise<Result<'removed'>> {
   const { store, localStore } = context;
   await store.shared?.refresh();
-  const removed = namespaces.map((id) => {
-    const { round, version } = readNamespaceFloor(store, id);
+  const summaries = namespaces.map((id) => {
     // `seen` is the vector of removed records. For each store id in it, `scope` lists the partitions whose removed
     // records had that id, so that new records in other partitions can omit the id.
     const { seen = EMPTY_VECTOR, scope } = localStore.removalSummaryOf(id) ?? {};
-    const summary = [[round, version], vectorToWire(seen)] as const;
-    return scope ? ([...summary, encodeScope(scope)] as const) : summary;
+    return { floor: readNamespaceFloor(store, id), vector: seen, scope: scope && encodeScope(scope) };
   });
-  return [store.id, removed];
+  return { storeId: store.id, summaries };
 }
 
 /**
@@ -140,17 +129,15 @@ export async function adoptPeerRemovalSummaries(
   const reachablePeers = others.flatMap((name) => findNodeToQuery(context, name) ?? []);
   const nodesToAsk = reachablePeers.filter(({ sequence }) => sequence > 0).map(({ node }) => node);
   if (nodesToAsk.length === 0) return;
-  const call: RemovedCall = [REMOVED, ids];
+  const call: Call<'removed'> = { kind: 'removed', namespaces: ids };
   // 'fill' is the request id of a bootstrap's calls.
-  const responses = await Promise.all(
-    nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call, removedResult)),
-  );
+  const responses = await Promise.all(nodesToAsk.map((node) => calls.call(node, 'fill', TIMEOUT_MS, call)));
   await store.update([], (view) => {
     const metadata = new Map<string, string>();
     const removedByNamespace = new Map<NamespaceId, RemovalSummary>();
     ids.forEach((id, at) => {
-      const peerSummaries = responses.flatMap(([, removed]) => removed.slice(at, at + 1));
-      const floors = peerSummaries.map(([[round, version]]) => ({ round, version }));
+      const peerSummaries = responses.flatMap(({ summaries }) => summaries.slice(at, at + 1));
+      const floors = peerSummaries.map(({ floor }) => floor);
       for (const [name, text] of entriesToRaiseFloor(view, id, highestFloor(floors))) metadata.set(name, text);
       // For backups, this store lists the keys whose removal raised its floor. The list lacks the peers' removals, so
       // it is no longer valid.
@@ -158,7 +145,7 @@ export async function adoptPeerRemovalSummaries(
       // Cap the vector at this store's claims. Say that the peers report store A's writes up to 90, but this store has
       // merged them only up to 70. With 90, a new record here would supersede writes that this store never saw.
       const all = mergeRemovedWrites(
-        peerSummaries.map(([, seen, scope]) => ({ seen: vectorFromWire(seen), scope: decodeScope(scope) })),
+        peerSummaries.map(({ vector, scope }) => ({ seen: vector, scope: decodeScope(scope) })),
       );
       const seen = meet(all.seen, view.claims);
       // `upTo` is the highest sequence of a row that this store has removed, and it removes none here.
@@ -277,8 +264,8 @@ async function filterBelowPeerFloors(
   let remainingRows = rows;
   for (const name of new Set(rows.flatMap(({ key }) => [...(absentFrom.get(key) ?? [])]))) {
     const { node } = peers.bestNodeOfStore(name) as Peer;
-    const [, [removed]] = await calls.call(node, 'fill', TIMEOUT_MS, [REMOVED, [id]], removedResult);
-    const [floorRound = 0] = removed?.[removalSummary.field.floor] ?? [];
+    const { summaries } = await calls.call(node, 'fill', TIMEOUT_MS, { kind: 'removed', namespaces: [id] });
+    const floorRound = summaries[0]?.floor.round ?? 0;
     const isAboveFloor = ({ record }: StoredRow): boolean => (decodeBallots(record).accepted?.round ?? 0) > floorRound;
     remainingRows = remainingRows.filter((row) => !(absentFrom.get(row.key)?.has(name) && isAboveFloor(row)));
   }
@@ -351,17 +338,12 @@ async function askWhichStoresLackKeys(
     const isReplica = (key: RecordKey): boolean => catalog.replicas(key).some(({ store }) => store === name);
     const sharedKeys = keys.filter((key) => absentFrom.has(key) && isReplica(key));
     if (!peer?.isBootstrapped || !peers.isStoreServing(name) || sharedKeys.length === 0) continue;
-    const [id, claims, areAbsent] = await calls.call(
-      peer.node,
-      'fill',
-      { timeoutMs: TIMEOUT_MS },
-      [ABSENT, sharedKeys],
-      absentResult,
-    );
+    const call: Call<'absent'> = { kind: 'absent', keys: sharedKeys };
+    const { storeId: id, claims, areAbsent } = await calls.call(peer.node, 'fill', { timeoutMs: TIMEOUT_MS }, call);
     sharedKeys.forEach((key, at) => {
       if (areAbsent[at] !== true) absentFrom.delete(key);
       // A missing key proves nothing at a store that has merged no writes, or has lost some rows ("incomplete").
-      else if (claims.length > 0 && !context.incompleteStores.has(id)) absentFrom.get(key)?.add(name);
+      else if (claims.size > 0 && !context.incompleteStores.has(id)) absentFrom.get(key)?.add(name);
     });
   }
   return absentFrom;

@@ -2,7 +2,6 @@ import { namespaceIdOf } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { ballot, MEMBERS, P, proposal, state } from '@meridian/core/consensus/paxos/register.testing';
-import { TOMBSTONES } from '@meridian/core/protocol/calls';
 import { expect, it } from 'vitest';
 import { putRow, storedKey, stub } from '../store/context.testing.ts';
 import { readFloorForKey } from '../store/metadata/register-floors.ts';
@@ -47,13 +46,13 @@ it.each<[string, string, Partial<typeof WELL>]>([
       }),
       stub({ idOf: (name) => `${name}.${disk}` }),
     );
-    const [, agreed] = await questions.handleRemovalRequest([
-      TOMBSTONES,
-      MEMBERS.map(({ name, id }) => [name, id]),
-      [7, 2],
-      [[key, 5, P]],
-    ]);
-    expect([(agreed as boolean[]).includes(true), readFloorForKey(store, key).round]).toEqual(
+    const { agreed } = await questions.handleRemovalRequest({
+      kind: 'tombstones',
+      members: MEMBERS,
+      floor: { round: 7, version: 2 },
+      tombstones: [{ key, round: 5, proposer: P }],
+    });
+    expect([agreed.includes(true), readFloorForKey(store, key).round]).toEqual(
       expected === 'agrees' ? [true, 7] : [false, 0],
     );
     expect(removedRegisters.listForNamespace(namespaceIdOf(key))?.keys).toEqual(

@@ -5,7 +5,7 @@ import { type Floor, raisePromiseToFloor } from '@meridian/core/consensus/paxos/
 import type { Member, Members } from '@meridian/core/consensus/paxos/messages';
 import type { Proposal } from '@meridian/core/consensus/paxos/register';
 import { agreesToRemove, promisedRoundOf } from '@meridian/core/consensus/paxos/removal';
-import { type AgreementResult, agreementResult, TOMBSTONES, type TombstonesCall } from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { RecordWrite, UpdateDecision } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -96,13 +96,13 @@ export class TombstoneRemovalProtocol {
     tombstones: readonly TombstoneToRemove[],
   ): Promise<readonly Agreement[]> {
     const { calls } = this.#context;
-    const names = members.map(({ name, id }) => [name, id] as const);
     const askBatch = async (batch: readonly TombstoneToRemove[]): Promise<readonly Agreement[]> => {
-      const keysWithBallots = batch.map(({ key, ballot }) => [key, ballot.round, ballot.proposer] as const);
-      const call: TombstonesCall = [TOMBSTONES, names, [floor.round, floor.version], keysWithBallots];
-      const response = await calls.call(node, 'removal', TIMEOUT_MS, call, agreementResult).catch(() => undefined);
-      const [id, agreed = [], promisedRound] = response ?? [];
-      if (id !== storeId || agreed.length !== batch.length) return batch.map(() => undefined);
+      const sent = batch.map(({ key, ballot: { round, proposer } }) => ({ key, round, proposer }));
+      const call: Call<'tombstones'> = { kind: 'tombstones', members, floor, tombstones: sent };
+      const response = await calls.call(node, 'removal', TIMEOUT_MS, call).catch(() => undefined);
+      if (!response || response.storeId !== storeId || response.agreed.length !== batch.length)
+        return batch.map(() => undefined);
+      const { agreed, promisedRound } = response;
       const rejected = batch.filter((_tombstone, at) => !agreed[at]);
       const rows = rejected.map(({ key, ballot, value }) => buildChosenValueRow(key, ballot, value));
       // A failure can be ignored: the replica will reject the removal again in the next pass, and the tombstones are
@@ -117,22 +117,21 @@ export class TombstoneRemovalProtocol {
   }
 
   /** Handles another replica's `requestAgreement`. This store raises its floor, but removes no rows. */
-  async handleRemovalRequest([, members, [round, version], tombstones]: TombstonesCall): Promise<AgreementResult> {
+  async handleRemovalRequest({ members, floor, tombstones }: Call<'tombstones'>): Promise<Result<'tombstones'>> {
     const { store, catalog, localStore } = this.#context;
     const { id } = store;
-    const ids = new Map(members);
-    const response = await localStore.update(
-      tombstones.map(([key]) => key),
-      (view): UpdateDecision<readonly [agreed: readonly boolean[], promisedRound: number]> => {
+    const ids = new Map(members.map((member) => [member.name, member.id]));
+    return await localStore.update(
+      tombstones.map(({ key }) => key),
+      (view): UpdateDecision<Result<'tombstones'>> => {
         // Agree to nothing after this store's id has changed, while it does not count toward quorums, or while the
         // layout changes. During a layout change, other stores may be copying these keys.
         if (view.store !== id || catalog.layout.isChanging || !this.#context.status.countsTowardQuorum)
-          return { writes: [], result: [[], 0] };
-        const floor = { round, version };
+          return { writes: [], result: { storeId: id, agreed: [], promisedRound: 0 } };
         const namespaces = new Set<NamespaceId>();
         const writes: RecordWrite[] = [];
         let promisedRound = 0;
-        const agreed = tombstones.map(([key, tombstoneRound, proposer], at) => {
+        const agreed = tombstones.map(({ key, round: tombstoneRound, proposer }, at) => {
           if (!catalog.isHeldHere(key) || !this.#includesAllReplicas(ids, key)) return false;
           if (!this.#agrees(key, view.record(at), { round: tombstoneRound, proposer })) return false;
           namespaces.add(namespaceIdOf(key));
@@ -154,10 +153,9 @@ export class TombstoneRemovalProtocol {
             ...entriesToCountRemoval(view, namespace),
           ]),
         );
-        return { writes, metadataEntries: metadata, result: [agreed, promisedRound] };
+        return { writes, metadataEntries: metadata, result: { storeId: id, agreed, promisedRound } };
       },
     );
-    return [id, ...response];
   }
 
   /**

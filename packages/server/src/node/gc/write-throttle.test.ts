@@ -75,10 +75,10 @@ describe('the write throttle', () => {
     expect([throttle.isThrottling(BUSY), throttle.isThrottling(QUIET), throttle.report()]).toEqual([
       true,
       false,
-      [[BUSY], 32],
+      { namespaces: [BUSY], moreKeys: 32 },
     ]);
     clock.nowMs = 11_000;
-    expect(throttle.report()).toEqual([[BUSY], 100]);
+    expect(throttle.report()).toEqual({ namespaces: [BUSY], moreKeys: 100 });
     throttle.endLocalThrottling();
     expect([throttle.isThrottling(BUSY), throttle.report()]).toEqual([false, undefined]);
   });
@@ -107,7 +107,7 @@ describe('the write throttle', () => {
     const clock = manualClock();
     const throttle = new WriteThrottle(clock);
     const take = (keys: number) => codeOf(throttle.acquireAllowance(BUSY, keys, new Deadline(clock, 0)));
-    throttle.onReport('eu-1' as NodeName, [[BUSY], 2]);
+    throttle.onReport('eu-1' as NodeName, { namespaces: [BUSY], moreKeys: 2 });
     expect([await take(2), await take(1), await take(0), throttle.isThrottling(QUIET)]).toEqual([
       'no error',
       'RATE_LIMITED',

@@ -1,6 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
-import type { AnnouncedThrottle } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedThrottle } from '@meridian/core/protocol/ping';
 import type { Clock } from '../../ports/clock.ts';
 import type { Deadline } from '../runtime/deadline.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -75,16 +75,16 @@ export class WriteThrottle {
     if (!this.#isBehind) return undefined;
     const keys = Math.floor(this.#keysToReport);
     this.#keysToReport -= keys;
-    return [[...this.#backloggedNamespaces], keys];
+    return { namespaces: [...this.#backloggedNamespaces], moreKeys: keys };
   }
 
   /**
    * Handles the report of a peer that is behind. If this node is keeping up, its writers get the average allowance of
    * all such peers.
    */
-  onReport(node: NodeName, [namespaces, keys]: AnnouncedThrottle): void {
+  onReport(node: NodeName, { namespaces, moreKeys }: AnnouncedThrottle): void {
     this.#peersBehind.set(node, { namespaces, atMs: this.#clock.monotonicMs() });
-    if (!this.#isBehind) this.#allowance += keys / this.#peersBehind.size;
+    if (!this.#isBehind) this.#allowance += moreKeys / this.#peersBehind.size;
   }
 
   isThrottling(id: NamespaceId): boolean {

@@ -1,26 +1,25 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { PING, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../cluster/peer.ts';
 import { onCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { PING_MS } from '../runtime/limits.ts';
 import { ClaimExchange } from './claim-exchange.ts';
+import { pingWith } from './ping.testing.ts';
 
 const STORE = 'us-1.aaaa' as StoreId;
 const PEER = { claims: EMPTY_VECTOR } as Peer;
 
 const claimsUpTo = (sequence: number): VersionVector => new Map([[STORE, sequence as Sequence]]);
 
-function pingOf(sender: ClaimExchange, claimed: number): Ping {
+function pingOf(sender: ClaimExchange, claimed: number): Message<'ping'> {
   sender.snapshot(claimsUpTo(claimed));
   const { number, since, all, changes } = sender.updateFor(PEER);
-  const ping: Ping = [PING, 0, STORE, 0 as Sequence, true, all, 0, true];
-  return withExtras(ping, [[EXTRA.claims, [number, since, changes]]]);
+  return pingWith({ claims: all, claimUpdate: { number, since, changes } });
 }
 
-const pongOf = (receiver: ClaimExchange): Pong => withExtras<Pong>([PONG, 0], receiver.buildConfirmation(PEER));
+const pongOf = (receiver: ClaimExchange) => ({ confirmedClaims: receiver.lastApplied(PEER) });
 
 /** A receiver that has received three updates from an earlier process of the sender. */
 function receiverOfEarlierProcess(): ClaimExchange {
@@ -58,7 +57,7 @@ describe('a node that has restarted, and gets the confirmation of an update of i
       simulated.pause(cluster.member('eu-1'));
       await time.sleep(2 * PING_MS);
       cluster.crash('us-1');
-      cluster.passes = (from, to, [kind]) => !(from === 'us-1' && to === 'eu-1' && kind === PING);
+      cluster.passes = (from, to, { kind }) => !(from === 'us-1' && to === 'eu-1' && kind === 'ping');
       await cluster.start('us-1');
       await time.sleep(2 * PING_MS);
       simulated.resume(cluster.member('eu-1'));

@@ -4,15 +4,8 @@ import {
   type ReceivedClaims,
   SentClaims,
 } from '@meridian/core/protocol/claim-updates';
-import {
-  announcedClaims,
-  confirmedClaims,
-  EXTRA,
-  type Extras,
-  readExtraField,
-} from '@meridian/core/protocol/extra-fields';
-import { PING_FIELD, type Ping, type Pong } from '@meridian/core/protocol/messages';
-import { vectorFromWireOrReuse } from '@meridian/core/protocol/vector-entries';
+import { vectorOrReuse } from '@meridian/core/protocol/fields';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Peer } from '../cluster/peer.ts';
 
@@ -49,28 +42,20 @@ export class ClaimExchange {
    * Returns all claims of the peer's store, as of this ping. A ping may carry only the claims that changed since an earlier ping. If this
    * node lacks that earlier state, the result is `undefined`, and the ping must be ignored.
    */
-  onPing(peer: Peer, ping: Ping): VersionVector | undefined {
-    const update = readExtraField(ping, EXTRA.claims, announcedClaims);
-    if (!update) return vectorFromWireOrReuse(peer.claims, ping[PING_FIELD.claims]);
-    // `changes` lists the claims that differ from those of the earlier update numbered `since`.
-    const [updateNumber, since, changes] = update;
-    const received = applyClaimUpdate(this.#received.get(peer), {
-      number: updateNumber,
-      since,
-      all: ping[PING_FIELD.claims],
-      changes,
-    });
+  onPing(peer: Peer, { claims, claimUpdate }: Pick<Message<'ping'>, 'claims' | 'claimUpdate'>): VersionVector | undefined {
+    if (!claimUpdate) return vectorOrReuse(peer.claims, claims);
+    const { number, since, changes } = claimUpdate;
+    const received = applyClaimUpdate(this.#received.get(peer), { number, since, all: claims, changes });
     if (received) this.#received.set(peer, received);
     return received?.claims;
   }
 
-  /** Builds the field of a pong that acknowledges the peer's claims. It holds the number of the latest update that this node applied. */
-  buildConfirmation(peer: Peer): Extras {
-    return [[EXTRA.claims, this.#received.get(peer)?.number ?? 0]];
+  /** The number of the peer's latest update that this node has applied, which a pong confirms. */
+  lastApplied(peer: Peer): number {
+    return this.#received.get(peer)?.number ?? 0;
   }
 
-  onPong(peer: Peer, pong: Pong): void {
-    const updateNumber = readExtraField(pong, EXTRA.claims, confirmedClaims);
-    if (updateNumber !== undefined) this.#confirmed.set(peer, updateNumber);
+  onPong(peer: Peer, { confirmedClaims }: Pick<Message<'pong'>, 'confirmedClaims'>): void {
+    if (confirmedClaims !== undefined) this.#confirmed.set(peer, confirmedClaims);
   }
 }

@@ -1,17 +1,17 @@
-import type { StoreId, StoreName } from '@meridian/core/base/ids';
-import { READ } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { HELLO, type Message, PING, PING_FIELD, PONG } from '@meridian/core/protocol/messages';
+import type { Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { decodeIfKind, encodeMessage, kindOf } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
 import { ONE_WAY_LINK_TIMEOUT_MS } from '../runtime/limits.ts';
+import { pingWith } from './ping.testing.ts';
 
 describe('hellos and pings', () => {
   it('introduce a node by its ping if its hello was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.crash('eu-1');
-      cluster.passes = (_from, _to, message) => message[KIND] !== HELLO;
+      cluster.passes = (_from, _to, message) => message.kind !== 'hello';
       await cluster.start('eu-1');
       await cluster.settle();
       await cluster.put('eu-1', 'key', 'value');
@@ -27,11 +27,20 @@ describe('hellos and pings', () => {
       await cluster.settle();
       const { transport } = cluster.member('us-1').process ?? {};
       const stranger = 'other-1.strangers' as StoreId;
-      for (const message of [
-        [HELLO, 'other-1' as StoreName, stranger, 5, true, []],
-        [PING, 1, stranger, 5, true, [], 0, true],
-      ]) {
-        transport?.handler?.onMessage(cluster.member('eu-1').name, message as never);
+      const sequence = 5 as Sequence;
+      const messages: Message[] = [
+        {
+          kind: 'hello',
+          storeName: 'other-1' as StoreName,
+          storeId: stranger,
+          sequence,
+          isBootstrapped: true,
+          claims: [],
+        },
+        pingWith({ storeId: stranger, sequence }),
+      ];
+      for (const message of messages) {
+        transport?.handler?.onMessage(cluster.member('eu-1').name, encodeMessage(message));
       }
       expect(
         cluster
@@ -49,10 +58,11 @@ describe('hellos and pings', () => {
       const send = network.send.bind(network);
       const claimsIn = new Map<string, number>();
       network.send = (from, to, message) => {
-        if (message[KIND] === PING && from === 'us-1') claimsIn.set(to, message[PING_FIELD.claims].length);
+        const ping = decodeIfKind('ping', message);
+        if (ping && from === 'us-1') claimsIn.set(to, ping.claims.length);
         // The confirmations of ap-1 are taken out.
-        const isCut = from === 'ap-1' && message[KIND] === PONG;
-        return send(from, to, isCut ? (message.slice(0, 2) as unknown as Message) : message);
+        const pong = from === 'ap-1' && decodeIfKind('pong', message);
+        return send(from, to, pong ? encodeMessage({ kind: 'pong', wallMs: pong.wallMs }) : message);
       };
       cluster.crash('ap-1');
       await cluster.start('ap-1');
@@ -69,7 +79,7 @@ describe('hellos and pings', () => {
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
       network.send = (from, to, message) => {
-        if (message[KIND] !== PONG) return send(from, to, message);
+        if (kindOf(message) !== 'pong') return send(from, to, message);
         cluster.time.at(900, () => send(from, to, message));
         return true;
       };
@@ -138,7 +148,7 @@ describe('hellos and pings', () => {
   it('do not make a node serve a session that it does not cover', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.split('us-1', 'eu-1');
-      cluster.passes = (_from, to, message) => !(to !== 'eu-1' && carries(message, READ));
+      cluster.passes = (_from, to, message) => !(to !== 'eu-1' && carries(message, 'read'));
       const { head } = await cluster.put('us-1', 'key', 'value', { level: 'session' });
       cluster.crash('ap-1');
       const read = cluster.get('eu-1', 'key', { level: 'session', session: head.session });

@@ -1,9 +1,8 @@
 // The entry file of heartbeat/. Other directories import only this file.
 
 import { storeNameOf } from '@meridian/core/base/ids';
-import { EXTRA, type Extras, withExtras } from '@meridian/core/protocol/extra-fields';
-import { HELLO, type Hello, PING, PING_FIELD, type Ping, PONG, type Pong } from '@meridian/core/protocol/messages';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Message } from '@meridian/core/protocol/messages';
+import type { PingReports } from '@meridian/core/protocol/ping';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import type { MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -42,16 +41,16 @@ interface Collaborators extends HelloCollaborators {
  * This class collects those fields, and hands the received ones to their subsystems.
  */
 export class Heartbeat {
-  readonly messages: MessageHandlers<typeof HELLO | typeof PING | typeof PONG> = {
-    [HELLO]: (hello, peer) => this.#helloHandler.onHello(peer, hello),
-    [PING]: (ping, peer) => {
+  readonly messages: MessageHandlers<'hello' | 'ping' | 'pong'> = {
+    hello: (hello, peer) => this.#helloHandler.onHello(peer, hello),
+    ping: (ping, peer) => {
       const { replication, catalogMonitor } = this.#collaborators;
       this.#onPing(peer, ping);
       // The peer's claim on this store's writes also acknowledges them, in case the real acknowledgement was lost.
-      replication.sender.onClaim(peer.node, ping[PING_FIELD.storeId], sequenceIn(peer.claims, this.#context.store.id));
-      catalogMonitor.onPing(peer, ping[PING_FIELD.catalogHash]);
+      replication.sender.onClaim(peer.node, ping.storeId, sequenceIn(peer.claims, this.#context.store.id));
+      catalogMonitor.onPing(peer, ping.catalogHash);
     },
-    [PONG]: (pong, peer) => this.#onPong(peer, pong),
+    pong: (pong, peer) => this.#onPong(peer, pong),
   };
   readonly #context: Dependencies;
   readonly #collaborators: Collaborators;
@@ -106,10 +105,15 @@ export class Heartbeat {
   sendHello(peer: Peer): void {
     if (!this.#maySendTo(peer)) return;
     const { self, store, bootstrap, appliedSequences, placement } = this.#context;
-    const claims = vectorToWire(appliedSequences.claims());
-    const hello: Hello = [HELLO, self.store, store.id, store.sequence, bootstrap.isBootstrapped(), claims];
-    const http = placement.node(self.node)?.http;
-    this.#context.links.send(peer.node, http ? withExtras(hello, [[EXTRA.httpAddress, http]]) : hello);
+    this.#context.links.send(peer.node, {
+      kind: 'hello',
+      storeName: self.store,
+      storeId: store.id,
+      sequence: store.sequence,
+      isBootstrapped: bootstrap.isBootstrapped(),
+      claims: [...appliedSequences.claims()],
+      httpAddress: placement.node(self.node)?.http || undefined,
+    });
     // Ping at once, because the peer may need two things for its first write. One is this node's clock. The other is
     // the full list of data losses (`loss-reports.ts`), since key versions must jump ahead after a loss. Most pings
     // omit the losses that an operator has accepted, and the peer may have missed those while it was disconnected.
@@ -150,7 +154,7 @@ export class Heartbeat {
   }
 
   /** Sends a ping, and returns its wall time, which identifies the matching pong. */
-  #ping(peer: Peer, state = this.#buildCommonFields(), reports: Extras = []): number {
+  #ping(peer: Peer, state = this.#buildCommonFields(), reports?: PingReports): number {
     const { store, bootstrap, clock, catalog } = this.#context;
     // Send this node's own clock, not the cluster's. The peers compute the cluster's clock as the median of these
     // times.
@@ -158,56 +162,47 @@ export class Heartbeat {
     this.#unanswered.add(peer.node, wallMs);
     // The claims are sent in full (`all`), or as the `changes` since an update that the peer has confirmed.
     const { number, since, all, changes } = this.#claims.updateFor(peer);
-    const ping: Ping = [
-      PING,
+    this.#context.links.send(peer.node, {
+      ...state,
+      ...gradeFieldsForPing(this.#context, peer),
+      ...reports,
+      kind: 'ping',
       wallMs,
-      store.id,
-      store.sequence,
-      bootstrap.isBootstrapped(),
-      all,
-      catalog.fingerprint,
-      !this.#isLeaving && this.#context.status.acceptsPeerWork,
-    ];
-    this.#context.links.send(
-      peer.node,
-      withExtras(ping, [
-        [EXTRA.claims, [number, since, changes]],
-        // How many notices of chosen Paxos values this node has sent on this connection.
-        ...(peer.notices.sent === 0 ? [] : [[EXTRA.notices, peer.notices.sent] as const]),
-        ...state,
-        ...gradeFieldsForPing(this.#context, peer),
-        ...reports,
-      ]),
-    );
+      storeId: store.id,
+      sequence: store.sequence,
+      isBootstrapped: bootstrap.isBootstrapped(),
+      claims: all,
+      catalogHash: catalog.fingerprint,
+      isServing: !this.#isLeaving && this.#context.status.acceptsPeerWork,
+      claimUpdate: { number, since, changes },
+      notices: peer.notices.sent,
+    });
     return wallMs;
   }
 
   /** Builds the fields of a ping that are the same for every peer, so that one tick computes them only once. */
-  #buildCommonFields(losses = this.#context.losses.unaccepted): Extras {
-    this.#claims.snapshot(this.#context.appliedSequences.claims());
-    const unclaimed = this.#collaborators.repair.unclaimedWrites.own;
-    const state: Extras = [
-      ...buildOwnStateFields(this.#context, this.#collaborators.layout, losses, this.#isLeaving),
-      ...(unclaimed.size === 0 ? [] : [[EXTRA.unclaimedWrites, vectorToWire(unclaimed)] as const]),
-    ];
-    if (!this.#context.catalog.hasRegionOfSeveralStores) return state;
-    // The sequence up to which all other stores have acknowledged this store's writes.
-    return [...state, [EXTRA.deliveredUpTo, this.#collaborators.replication.sender.deliveredTo()]];
+  #buildCommonFields(losses = this.#context.losses.unaccepted): PingReports {
+    const { appliedSequences, catalog } = this.#context;
+    const { layout, repair, replication } = this.#collaborators;
+    this.#claims.snapshot(appliedSequences.claims());
+    return {
+      ...buildOwnStateFields(this.#context, layout, losses, this.#isLeaving),
+      unclaimedWrites: [...repair.unclaimedWrites.own],
+      deliveredUpTo: catalog.hasRegionOfSeveralStores ? replication.sender.deliveredTo() : undefined,
+    };
   }
 
-  #onPing(peer: Peer, ping: Ping): void {
+  #onPing(peer: Peer, ping: Message<'ping'>): void {
     const { peers, appliedSequences, clusterClock } = this.#context;
     const { identity } = this.#collaborators.replication;
-    const [, wallMs, storeId, sequence, isBootstrapped] = ping;
+    const { wallMs, storeId, sequence, isBootstrapped } = ping;
     // `undefined` if the ping's claims are changes to an update that this node lacks.
     const claims = this.#claims.onPing(peer, ping);
     // Pings and pongs also renew *permits*. A permit tells the receiver of a forwarded write that the sender is still
     // waiting for the result.
-    const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping) ?? [];
-    this.#context.links.send(
-      peer.node,
-      withExtras<Pong>([PONG, wallMs], [...this.#claims.buildConfirmation(peer), ...permitRenewal]),
-    );
+    const permitRenewal = this.#context.calls.permitsOf(peer.node)?.onPing(ping);
+    const confirmedClaims = this.#claims.lastApplied(peer);
+    this.#context.links.send(peer.node, { kind: 'pong', wallMs, confirmedClaims, permitRenewal });
     learnLosses(this.#context, ping);
     learnIncompleteStores(this.#context, ping);
     if (!claims) return;
@@ -217,14 +212,7 @@ export class Heartbeat {
     if (peer.storeId !== storeId) {
       // The peer's hello was lost: its ping names a store id that this node has not received. Treat the ping
       // as the hello, since it has the same fields.
-      this.#helloHandler.onHello(peer, [
-        HELLO,
-        storeNameOf(storeId),
-        storeId,
-        sequence,
-        isBootstrapped,
-        vectorToWire(claims),
-      ]);
+      this.#helloHandler.onHello(peer, { kind: 'hello', storeName: storeNameOf(storeId), storeId, sequence, isBootstrapped, claims: [...claims] });
       return;
     }
     peers.recordPing(peer, ping, claims);
@@ -258,11 +246,10 @@ export class Heartbeat {
     return isFirstLayout && layout !== undefined && layout.fingerprint !== layoutFingerprint();
   }
 
-  #onPong(peer: Peer, pong: Pong): void {
+  #onPong(peer: Peer, pong: Message<'pong'>): void {
     this.#claims.onPong(peer, pong);
     this.#context.calls.permitsOf(peer.node)?.onPong(pong);
-    const [, wallMs] = pong;
-    const rttMs = this.#unanswered.onPong(peer.node, wallMs);
+    const rttMs = this.#unanswered.onPong(peer.node, pong.wallMs);
     if (rttMs !== undefined) this.#context.peers.recordRoundTrip(peer, rttMs);
   }
 }

@@ -1,5 +1,5 @@
 import { type NodeName, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import type { Hello } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
 import type { Repair } from '../repair/repair.ts';
 import type { Replication } from '../replication/replication.ts';
@@ -27,10 +27,10 @@ export class HelloHandler {
     this.#collaborators = collaborators;
   }
 
-  onHello(peer: Peer, hello: Hello): void {
+  onHello(peer: Peer, hello: Message<'hello'>): void {
     const { peers } = this.#context;
     const { identity, receiver } = this.#collaborators.replication;
-    const [, storeName] = hello;
+    const { storeName } = hello;
     if (storeName !== peer.storeName) {
       this.#reportWrongStore(peer, storeName);
       return;

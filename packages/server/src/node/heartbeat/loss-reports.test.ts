@@ -1,7 +1,6 @@
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { expect, it } from 'vitest';
 import { stub } from '../store/context.testing.ts';
-import { incompleteStoreFields } from './loss-reports.ts';
+import { incompleteStoresToReport } from './loss-reports.ts';
 
 it.each([
   ['its own', true, 'us.new', 'eu.a', undefined],
@@ -11,7 +10,7 @@ it.each([
   ['the id of a peer that it has not heard from', true, 'eu.a', undefined, undefined],
   ["a peer's former id", false, 'eu.a', 'eu.b', 5],
 ])('a store reports %s as incomplete: %s', (_name, isReported, id, storeId, refillStartSequence) => {
-  const fields = incompleteStoreFields(
+  const ids = incompleteStoresToReport(
     stub({
       store: { id: 'us.new' },
       bootstrap: { refillStartSequence },
@@ -19,5 +18,5 @@ it.each([
       peers: { nodesOf: (name) => (name === 'eu' ? [{ storeId }] : []) },
     }),
   );
-  expect(fields).toEqual(isReported ? [[EXTRA.incomplete, [id]]] : []);
+  expect(ids).toEqual(isReported ? [id] : []);
 });

@@ -6,72 +6,40 @@
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { type Loss, rollbackMarks } from '@meridian/core/cluster/definitions/loss';
-import {
-  announcedIncomplete,
-  announcedLosses,
-  announcedMarks,
-  EXTRA,
-  type Extras,
-  readExtraField,
-} from '@meridian/core/protocol/extra-fields';
-import type { Ping } from '@meridian/core/protocol/messages';
+import type { PingReports } from '@meridian/core/protocol/ping';
 import { inBackground } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 
-export function lossFields(losses: readonly Loss[]): Extras {
-  const lossEntries = losses.map(({ stores, namespaces, mark, placedBy, shutOut: fenced = [] }) => [
-    stores,
-    namespaces,
-    mark,
-    placedBy,
-    fenced,
-  ]);
-  // The entries have no place for `isRollback`. A second field lists the losses that have it, each by its `mark`.
-  const marks = rollbackMarks(losses);
-  return [
-    ...(lossEntries.length === 0 ? [] : [[EXTRA.losses, lossEntries] as const]),
-    ...(marks.length === 0 ? [] : [[EXTRA.rollbackMarks, marks] as const]),
-  ];
+export function lossFields(losses: readonly Loss[]): Pick<PingReports, 'losses' | 'rollbackMarks'> {
+  return { losses: losses.map((loss) => ({ shutOut: [], ...loss })), rollbackMarks: rollbackMarks(losses) };
 }
 
 /**
- * Builds the ping field that lists the incomplete stores. A store is repaired by a *refill*: it takes a new id, and
+ * The incomplete stores that a ping lists. A store is repaired by a *refill*: it takes a new id, and
  * copies its data from the other replicas again. An id is listed while it may still be in use. A store also keeps
  * listing its own former id while its refill is running (`isRefilled`), because the rows are not back yet.
  */
-export function incompleteStoreFields({
+export function incompleteStoresToReport({
   bootstrap,
   incompleteStores,
   peers,
   store,
-}: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): Extras {
+}: Pick<NodeContext, 'bootstrap' | 'incompleteStores' | 'peers' | 'store'>): readonly StoreId[] {
   const mayBeInUse = (id: StoreId): boolean =>
     id === store.id || peers.nodesOf(storeNameOf(id)).some(({ storeId = id }) => storeId === id);
   const isRefilled = (id: StoreId): boolean =>
     storeNameOf(id) === storeNameOf(store.id) && bootstrap.refillStartSequence !== undefined;
-  const ids = incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));
-  return ids.length === 0 ? [] : [[EXTRA.incomplete, ids]];
+  return incompleteStores.ids().filter((id) => mayBeInUse(id) || isRefilled(id));
 }
 
 export function learnIncompleteStores(
   { incompleteStores, log }: Pick<NodeContext, 'incompleteStores' | 'log'>,
-  ping: Ping,
+  { incomplete: ids }: PingReports,
 ): void {
-  const ids = readExtraField(ping, EXTRA.incomplete, announcedIncomplete);
   if (ids) inBackground(log, 'recording an incomplete store', incompleteStores.add(ids));
 }
 
-export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: Ping): void {
-  const reported = readExtraField(ping, EXTRA.losses, announcedLosses);
-  if (!reported) return;
-  const marks = readExtraField(ping, EXTRA.rollbackMarks, announcedMarks) ?? [];
-  const lossEntries = reported.map(([stores, namespaces, mark, placedBy, fenced]) => ({
-    stores,
-    namespaces,
-    mark,
-    placedBy,
-    shutOut: fenced,
-    isRollback: marks.includes(mark),
-  }));
-  inBackground(log, 'recording a loss', losses.learn(lossEntries));
+export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: PingReports): void {
+  const reported = ping.losses?.map((loss) => ({ ...loss, isRollback: ping.rollbackMarks?.includes(loss.mark) ?? false }));
+  if (reported) inBackground(log, 'recording a loss', losses.learn(reported));
 }

@@ -1,7 +1,7 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../cluster.testing.ts';
@@ -111,8 +111,8 @@ it.each([true, false])(
     onNamespace('strong', async (cluster) => {
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
-      network.send = (from, to, message) =>
-        (to !== 'ap-1' || (message[KIND] !== CHOSEN && (hasAccepted || !isAccept(message)))) && send(from, to, message);
+      const hasRoom = (message: Message) => message.kind !== 'chosen' && (hasAccepted || !isAccept(message));
+      network.send = (from, to, wire) => (to !== 'ap-1' || hasRoom(decoded(wire))) && send(from, to, wire);
       await cluster.put('us-1', 'key', '1', { in: 'prices' });
       await cluster.time.sleep(BOUND_MS + 100);
       for (const reading of [list, read]) expect((await reading(cluster, 'ap-1')).values).toEqual(['1']);
@@ -125,7 +125,7 @@ it.each([true, false])(
     onNamespace('strong', async (cluster) => {
       const { network } = cluster.simulated;
       network.isLost = (_from, to, message) =>
-        to === 'ap-1' && (message[KIND] === CHOSEN || (!hasAccepted && isAccept(message)));
+        to === 'ap-1' && (message.kind === 'chosen' || (!hasAccepted && isAccept(message)));
       await cluster.put('us-1', 'key', '1', { in: 'prices' });
       await cluster.time.sleep(BOUND_MS + 100);
       expect(

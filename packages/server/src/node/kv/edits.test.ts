@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { Edit } from '@meridian/core/record/edits/edit';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -79,7 +77,7 @@ describe('a counter in an eventual namespace', () => {
       await cluster.settle();
       cluster.wipe('us-1');
       // The new disk gets nothing from the others.
-      cluster.passes = (_from, to, message) => to !== 'us-1' || message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, to, message) => to !== 'us-1' || message.kind !== 'replicationBatch';
       await cluster.start('us-1');
       await cluster.time.sleep(2_000);
       const told = await edit(cluster, 'us-1', { kind: 'increment', by: 1 }, { timeoutMs: 5_000 });

@@ -1,7 +1,6 @@
 // The entry file of kv/: builds the stages of a client's read, write, update and listing, and connects them.
 
 import type { Sequence } from '@meridian/core/base/ids';
-import { SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
 import type { Meter } from '../../ports/meter.ts';
 import type { Random } from '../../ports/random.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
@@ -75,7 +74,7 @@ export interface Kv {
   readonly demand: Demand;
   readonly quotaCheck: QuotaCheck;
   readonly strongKeyValues: StrongKeyValues;
-  readonly calls: CallHandlers<typeof SCAN | typeof SCAN_BACK>;
+  readonly calls: CallHandlers<'scan' | 'scanBack'>;
 }
 
 export function buildKv(context: Dependencies, collaborators: Collaborators): Kv {
@@ -148,8 +147,8 @@ export function buildKv(context: Dependencies, collaborators: Collaborators): Kv
     quotaCheck,
     strongKeyValues: strong,
     calls: {
-      [SCAN]: (call, _from, request, deadline) => listing.handleScanCall(request, call, deadline),
-      [SCAN_BACK]: (call, _from, request, deadline) => listing.handleReverseScanCall(request, call, deadline),
+      scan: (call, _from, _request, deadline) => listing.handleScanCall(call, deadline),
+      scanBack: (call, _from, _request, deadline) => listing.handleReverseScanCall(call, deadline),
     },
   };
 }

@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster } from '../cluster.testing.ts';
 import { type PutValue, RejectedError } from '../service/key-values.ts';
@@ -19,7 +17,7 @@ async function sessionOf(rejected: Promise<unknown>): Promise<string> {
 
 /** A question from eu, which ap has not received, and its reply from us. */
 async function askAndResponse(cluster: TestCluster, splitBatchResponse: string): Promise<void> {
-  cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
+  cluster.passes = (_from, to, message) => !(to === 'ap-1' && message.kind === 'replicationBatch');
   const question = await cluster.put('eu-1', 'question', 'asked', { level: 'session' });
   const { session } = question.head;
   const options = optionsOf({ level: 'session', isDefaultLevel: true, session });

@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -105,7 +106,7 @@ describe('a key in a strong namespace', () => {
         if (!isAccept(message)) return true;
         cluster.passes = () => true;
         const { network } = cluster.simulated;
-        cluster.time.at(100, () => network.send(from as NodeName, to as NodeName, message));
+        cluster.time.at(100, () => network.send(from as NodeName, to as NodeName, encodeMessage(message)));
         late += 1;
         return false;
       };

@@ -1,5 +1,5 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { fieldContextFromWire, fieldContextToWire } from '@meridian/core/protocol/vector-entries';
+import { fieldContext } from '@meridian/core/protocol/context-fields';
 import { type Context, OTHER_VALUE_DIGEST_OFFSET, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
@@ -24,9 +24,8 @@ it.each<readonly [string, Context]>([
 ])('brings the context of %s back from a client, and on to another node', (_name, context) => {
   const tokens = new Tokens(UNSIGNED);
   expect(tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toEqual(context);
-  const sent = fieldContextToWire(context);
   const { fieldTotals, valueSelector, versionDigest } = context;
-  expect(sent && fieldContextFromWire(sent)).toEqual({ fieldTotals, valueSelector, versionDigest });
+  expect(fieldContext.decode(fieldContext.encode(context))).toEqual({ fieldTotals, valueSelector, versionDigest });
 });
 
 it.each<readonly [string, Context]>([

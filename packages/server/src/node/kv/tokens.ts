@@ -3,7 +3,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { incarnationFromWire, incarnationToWire } from '@meridian/core/protocol/vector-entries';
+import { decodeIncarnationEnd, encodeIncarnationEnd } from '@meridian/core/protocol/context-fields';
 import { type Context, EMPTY_CONTEXT, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
@@ -129,7 +129,8 @@ export class Tokens implements SessionService {
     if (incarnation) {
       writer.shortText('');
       writer.varint(WITH_INCARNATION);
-      for (const number of incarnationToWire(incarnation)) writer.varint(number);
+      writer.varint(incarnation.firstMs);
+      writer.varint(encodeIncarnationEnd(incarnation.endMs));
     }
     if (hasOptionalParts) {
       // The parts have fixed positions, so a missing `extraDot` is written as an empty store id with sequence 0.
@@ -249,7 +250,7 @@ export function readContext(reader: ByteReader): Context {
   if (reader.isAtEnd) return { vector };
   const dot = readDot(reader);
   if (dot.store !== '' || dot.sequence !== WITH_INCARNATION) return readRestOfContext(vector, dot, reader);
-  const incarnation = incarnationFromWire([reader.varint(), reader.varint()]);
+  const incarnation = { firstMs: reader.varint(), endMs: decodeIncarnationEnd(reader.varint()) };
   return reader.isAtEnd
     ? { vector, incarnation }
     : { ...readRestOfContext(vector, readDot(reader), reader), incarnation };

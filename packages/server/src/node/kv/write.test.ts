@@ -1,6 +1,3 @@
-import { MERGE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -146,7 +143,7 @@ describe('a quorum write', () => {
 
   it('has an unknown outcome if only the local disk has confirmed it in time', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, _to, message) => !carries(message, MERGE);
+      cluster.passes = (_from, _to, message) => !carries(message, 'merge');
       const put = cluster.put('us-1', 'key', 'value', { level: 'quorum', timeoutMs: 300 });
       expect(await codeOf(put)).toBe('OUTCOME_UNKNOWN');
       expect(await cluster.get('us-1', 'key')).toEqual(['value']);
@@ -158,8 +155,7 @@ describe('a quorum write', () => {
       cluster.split('eu-1', 'ap-1');
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.heal();
-      cluster.passes = (_from, _to, message) =>
-        message[KIND] === REQUEST || message[KIND] === RESPONSE || message[KIND] > 3;
+      cluster.passes = (_from, _to, { kind }) => !['hello', 'follow', 'replicationBatch', 'applied'].includes(kind);
       const { node } = cluster.node('ap-1').service;
       const body = { body: new Uint8Array(1), contentType: 'text/plain' };
       await cluster.settle();

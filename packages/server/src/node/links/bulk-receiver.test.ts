@@ -1,11 +1,17 @@
-import { FRAGMENT } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { BulkReceiver } from './bulk-receiver.ts';
 import { FLOW } from './traffic.ts';
 
 /** Passes on a fragment of a message of four bytes, and returns the message if it is complete. */
 function take(receiver: BulkReceiver, from: number, text: string, length = 4): string | undefined {
-  const bytes = receiver.onFragment([FRAGMENT, FLOW.stream, 1, length, from, Buffer.from(text)]);
+  const bytes = receiver.onFragment({
+    kind: 'fragment',
+    flow: FLOW.stream,
+    number: 1,
+    length,
+    from,
+    part: Buffer.from(text),
+  });
   return bytes && Buffer.from(bytes).toString();
 }
 

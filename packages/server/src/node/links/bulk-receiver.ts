@@ -1,4 +1,4 @@
-import type { Fragment } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
 import { FLOWS, type Flow } from './traffic.ts';
 
@@ -40,7 +40,7 @@ export class BulkReceiver {
   }
 
   /** Returns the bytes of a message once its last fragment has arrived. */
-  onFragment([, flow, messageNumber, length, offset, part]: Fragment): Uint8Array | undefined {
+  onFragment({ flow, number: messageNumber, length, from: offset, part }: Message<'fragment'>): Uint8Array | undefined {
     this.onActivity(flow);
     const message =
       this.#incompleteMessages.get(messageNumber) ??

@@ -1,4 +1,6 @@
-import { FRAGMENT, MARK, MARK_SEEN, type Message } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../ports/clock.ts';
 import { manualClock, stub } from '../store/context.testing.ts';
@@ -19,11 +21,17 @@ function lane(clock: Clock = manualClock(), bytesPerMsMax = Number.POSITIVE_INFI
     onStreamQueueShrunk: () => {},
     send: (message, _lane, _traffic, bytes = 0) => {
       sent.bytes += bytes;
-      sent.messages.push(message);
+      sent.messages.push(decoded(message));
     },
   });
-  const add = (kib: number, flow: Flow = FLOW.requests) => sender.add([MARK, 0, 0], kib * KIB, flow, 'requests');
-  return { sender, sent, add, confirm: (kib: number) => sender.onMarkSeen([MARK_SEEN, kib * KIB, 0]) };
+  const add = (kib: number, flow: Flow = FLOW.requests) =>
+    sender.add(encodeMessage({ kind: 'cancel', id: 1 }), kib * KIB, flow, 'requests');
+  return {
+    sender,
+    sent,
+    add,
+    confirm: (kib: number) => sender.onMarkSeen({ kind: 'markSeen', sentBytes: kib * KIB, sentAtMs: 0 }),
+  };
 }
 
 describe('the bulk lane', () => {
@@ -55,7 +63,14 @@ describe('the bulk lane', () => {
     const { sender, sent, add } = lane();
     const [short, long] = [add(1, FLOW.stream), add(100, FLOW.stream)];
     expect([short?.cancel(), long?.cancel(), sender.queuedBytes()]).toEqual([false, true, 0]);
-    expect(sent.messages.at(-1)).toEqual([FRAGMENT, FLOW.stream, 2, 0, 0, new Uint8Array()]);
+    expect(sent.messages.at(-1)).toEqual({
+      kind: 'fragment',
+      flow: FLOW.stream,
+      number: 2,
+      length: 0,
+      from: 0,
+      part: new Uint8Array(),
+    });
   });
 
   it('keeps to the cap of the operator, and drops the rest when it stops', () =>

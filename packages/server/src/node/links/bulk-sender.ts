@@ -1,4 +1,5 @@
-import { BACKLOG, FRAGMENT, MARK, type MarkSeen, type Message } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
+import { encodeMessage, type WireMessage } from '@meridian/core/protocol/wire';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Lane, MessageCodec } from '../../ports/transport.ts';
 import type { Traffic } from '../service/status.ts';
@@ -47,7 +48,7 @@ export interface BulkSenderDependencies {
   readonly isInOtherRegion: boolean;
   /** The bandwidth cap that the operator has set. */
   readonly bytesPerMsMax: number;
-  send(message: Message, lane: Lane, traffic: Traffic, bytes?: number): void;
+  send(message: WireMessage, lane: Lane, traffic: Traffic, bytes?: number): void;
   /** Called when the replication stream's queued bytes have decreased. */
   onStreamQueueShrunk(): void;
 }
@@ -59,7 +60,7 @@ interface QueuedMessage {
   /** The size that the message adds to its flow's queued bytes, until it is completely sent or cancelled. */
   readonly bytes: number;
   /** The message. Replaced by its encoded bytes once it is fragmented, and by `undefined` once it is sent or cancelled. */
-  content: Message | Uint8Array | undefined;
+  content: WireMessage | Uint8Array | undefined;
   sentBytes: number;
   /** The lane's total of sent bytes after the latest part of this message was sent. */
   endOffset: number;
@@ -131,7 +132,7 @@ export class BulkSender {
   }
 
   /** Queues a message. Returns `undefined` if the flow's queue is full. */
-  add(message: Message, bytes: number, flow: Flow, traffic: Traffic): Transfer | undefined {
+  add(message: WireMessage, bytes: number, flow: Flow, traffic: Traffic): Transfer | undefined {
     // The two flows below `FLOW.requests`, replication and pub/sub, must keep their order. So each has a single queue.
     const sizeClass = flow < FLOW.requests ? 0 : SIZE_CLASSES.filter((bound) => bytes > bound).length;
     // Leave extra room for small calls, so that large calls cannot starve them.
@@ -172,12 +173,23 @@ export class BulkSender {
     this.#release(queued);
     // A fragment with a length of 0 tells the peer to discard the part that it has received.
     if (queued.sentBytes > 0)
-      this.#dependencies.send([FRAGMENT, queued.flow, queued.number, 0, 0, NO_BYTES], 'bulk', 'heartbeat');
+      this.#dependencies.send(
+        encodeMessage({
+          kind: 'fragment',
+          flow: queued.flow,
+          number: queued.number,
+          length: 0,
+          from: 0,
+          part: NO_BYTES,
+        }),
+        'bulk',
+        'heartbeat',
+      );
     return true;
   }
 
   /** Handles the peer's echo of a mark. A mark in the urgent lane only measures latency, and has a byte count of 0. */
-  onMarkSeen([, receivedBytes, sentAtMs]: MarkSeen): void {
+  onMarkSeen({ sentBytes: receivedBytes, sentAtMs }: Message<'markSeen'>): void {
     const sample = { sentAtMs, arrivedAtMs: this.#ageMs(), receivedBytes };
     if (receivedBytes === 0) this.#window?.onUrgentSample(sample);
     if (receivedBytes < this.#receivedBytes || receivedBytes > this.#sentBytes) return;
@@ -190,7 +202,7 @@ export class BulkSender {
   /** Tells the peer which flows have a backlog. Sends a mark if data is unacknowledged, as the last one may be lost. */
   onTick(): void {
     const flows = FLOWS.filter((flow) => this.#hasBacklog(flow));
-    if (flows.length > 0) this.#dependencies.send([BACKLOG, flows], 'urgent', 'heartbeat');
+    if (flows.length > 0) this.#dependencies.send(encodeMessage({ kind: 'backlog', flows }), 'urgent', 'heartbeat');
     this.#endsAtLastTick = [...this.#endsAt];
     this.saturatedTicks = this.#hasWaitedThisTick ? this.saturatedTicks + 1 : 0;
     this.#hasWaitedThisTick = this.#queues.size > 0;
@@ -249,7 +261,7 @@ export class BulkSender {
     const { codec, bytesPerMsMax } = this.#dependencies;
     const windowBytes = Math.min(this.#windowBytes, FRAGMENTS_IN_WINDOW * Math.max(KIB, bytesPerMsMax * BURST_MS));
     const partBytes = Math.min(FRAGMENT_BYTES_MAX, Math.ceil(windowBytes / FRAGMENTS_IN_WINDOW));
-    const content = queued.content as Message | Uint8Array;
+    const content = queued.content as WireMessage | Uint8Array;
     if (!(content instanceof Uint8Array) && queued.bytes <= partBytes) {
       this.#send(queued, content, queued.bytes, partBytes);
       this.#release(queued);
@@ -259,11 +271,12 @@ export class BulkSender {
     const { flow, number, sentBytes: from } = queued;
     const part = encodedMessage.subarray(from, from + partBytes);
     queued.content = encodedMessage;
-    this.#send(queued, [FRAGMENT, flow, number, encodedMessage.length, from, part], part.length, partBytes);
+    const fragment = encodeMessage({ kind: 'fragment', flow, number, length: encodedMessage.length, from, part });
+    this.#send(queued, fragment, part.length, partBytes);
     if (queued.sentBytes === encodedMessage.length) this.#release(queued);
   }
 
-  #send(queued: QueuedMessage, message: Message, bytes: number, bytesPerMark: number): void {
+  #send(queued: QueuedMessage, message: WireMessage, bytes: number, bytesPerMark: number): void {
     const { clock, bytesPerMsMax } = this.#dependencies;
     this.#dependencies.send(message, 'bulk', queued.traffic, bytes);
     queued.sentBytes += bytes;
@@ -274,8 +287,11 @@ export class BulkSender {
     this.#capFreeAtMs = Math.max(this.#capFreeAtMs, clock.monotonicMs() - BURST_MS) + bytes / bytesPerMsMax;
     if (this.#sentBytes - this.#markedBytes < bytesPerMark) return;
     this.#sendMark();
-    if (this.#window?.takeUrgentMark(this.#ageMs()))
-      this.#dependencies.send([MARK, 0, this.#ageMs()], 'urgent', 'heartbeat');
+    if (this.#window?.takeUrgentMark(this.#ageMs())) this.#dependencies.send(this.#mark(0), 'urgent', 'heartbeat');
+  }
+
+  #mark(sentBytes: number): WireMessage {
+    return encodeMessage({ kind: 'mark', sentBytes, sentAtMs: this.#ageMs() });
   }
 
   #release(queued: QueuedMessage): void {
@@ -290,7 +306,7 @@ export class BulkSender {
   #sendMark(): void {
     this.#idleTicks = 0;
     this.#markedBytes = this.#sentBytes;
-    this.#dependencies.send([MARK, this.#sentBytes, this.#ageMs()], 'bulk', 'heartbeat');
+    this.#dependencies.send(this.#mark(this.#sentBytes), 'bulk', 'heartbeat');
   }
 
   /** The time since the connection began. Marks carry it as their timestamp. */

@@ -2,56 +2,70 @@
 // lane, the low-priority part of a connection for replication data and large messages. The flows share that lane's
 // bandwidth. In both classifications, `channels` means publish and subscribe.
 
-import * as calls from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import * as wire from '@meridian/core/protocol/messages';
+import type { CallKind } from '@meridian/core/protocol/calls';
+import type { Message, MessageKind } from '@meridian/core/protocol/messages';
 import type { Traffic } from '../service/status.ts';
 
-/** The traffic category of a call and its response. */
-export function trafficCategoryOfCall(call: calls.Call): Traffic {
-  switch (call[KIND]) {
-    case calls.MERGE:
-      return 'replication';
-    case calls.REGISTER:
-    case calls.LEASE:
-    case calls.RENEW_LEASES:
-    case calls.END_LEASE:
-    case calls.TOMBSTONES:
-    case calls.INSPECT:
-    case calls.RESOLVE:
-      return 'consensus';
-    case calls.SCAN:
-    case calls.SCAN_BACK:
-    case calls.FETCH:
-    case calls.DIGESTS:
-    case calls.ABSENT:
-    case calls.REMOVED:
-      return 'scans';
-    case calls.WATCH:
-      return 'watches';
-    default:
-      return 'requests';
-  }
-}
+/** The traffic category of each call and its response. */
+export const TRAFFIC_OF_CALL: Readonly<Record<CallKind, Traffic>> = {
+  merge: 'replication',
+  register: 'consensus',
+  lease: 'consensus',
+  renewLeases: 'consensus',
+  endLease: 'consensus',
+  tombstones: 'consensus',
+  inspect: 'consensus',
+  resolve: 'consensus',
+  scan: 'scans',
+  scanBack: 'scans',
+  fetch: 'scans',
+  digests: 'scans',
+  removed: 'scans',
+  absent: 'scans',
+  reportLacked: 'scans',
+  startRefill: 'scans',
+  ensureVoting: 'scans',
+  keepOldRows: 'scans',
+  dropOldRows: 'scans',
+  previewDrop: 'scans',
+  accusations: 'scans',
+  clearAccusation: 'scans',
+  watch: 'watches',
+  read: 'requests',
+  readMany: 'requests',
+  readStep: 'requests',
+  write: 'requests',
+  writeMany: 'requests',
+  writeStep: 'requests',
+  consult: 'requests',
+  change: 'requests',
+  transact: 'requests',
+  latest: 'requests',
+  status: 'requests',
+  describe: 'requests',
+  backup: 'requests',
+  cut: 'requests',
+  subscribers: 'requests',
+};
 
 /** The traffic category of a message. A response does not identify the kind of its call, so its sender should supply the category. */
-export function trafficCategoryOf(message: wire.Message): Traffic {
-  switch (message[KIND]) {
-    case wire.REQUEST:
-      return trafficCategoryOfCall(message[wire.REQUEST_FIELD.call]);
-    case wire.RESPONSE:
-    case wire.CANCEL:
+export function trafficCategoryOf(message: Message): Traffic {
+  switch (message.kind) {
+    case 'request':
+      return TRAFFIC_OF_CALL[message.call.kind];
+    case 'response':
+    case 'cancel':
       return 'requests';
-    case wire.FOLLOW:
-    case wire.UNFOLLOW:
-    case wire.REPLICATION_BATCH:
-    case wire.APPLIED:
-    case wire.COMMITTED:
+    case 'follow':
+    case 'unfollow':
+    case 'replicationBatch':
+    case 'applied':
+    case 'committed':
       return 'replication';
-    case wire.CHOSEN:
-    case wire.DECIDED:
+    case 'chosen':
+    case 'decided':
       return 'consensus';
-    case wire.PUBLISHED:
+    case 'published':
       return 'channels';
     default:
       return 'heartbeat';
@@ -67,10 +81,10 @@ export type Flow = (typeof FLOW)[keyof typeof FLOW];
 export const FLOWS: readonly Flow[] = Object.values(FLOW);
 
 /** The flow of a message in the bulk lane, or `undefined` if it is urgent. */
-export function flowOf([kind]: wire.Message, isLarge: boolean): Flow | undefined {
-  if (kind === wire.REPLICATION_BATCH) return FLOW.stream;
-  if (kind === wire.PUBLISHED) return FLOW.channels;
+export function flowOf(kind: MessageKind, isLarge: boolean): Flow | undefined {
+  if (kind === 'replicationBatch') return FLOW.stream;
+  if (kind === 'published') return FLOW.channels;
   if (!isLarge) return undefined;
-  if (kind === wire.REQUEST) return FLOW.requests;
-  return kind === wire.RESPONSE ? FLOW.responses : undefined;
+  if (kind === 'request') return FLOW.requests;
+  return kind === 'response' ? FLOW.responses : undefined;
 }

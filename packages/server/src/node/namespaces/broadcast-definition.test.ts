@@ -1,4 +1,3 @@
-import { MERGE } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -132,7 +131,7 @@ describe('an acknowledged change of a namespace', () => {
   it('fails if the request times out before a connected region has confirmed it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await createKnown(cluster);
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, MERGE));
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && carries(message, 'merge'));
       const change = (timeoutMs: number) =>
         codeOf(
           cluster.node('eu-1').service.namespaces.put('eventual', { defaultTtlSeconds: 60 }, optionsOf({ timeoutMs })),

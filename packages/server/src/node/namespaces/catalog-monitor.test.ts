@@ -1,7 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
 import type { NodeName } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { PING, PONG, REPLICATION_BATCH, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../cluster/peer.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -44,7 +42,7 @@ describe('a namespace that was dropped and created again', () => {
       await cluster.settle();
       await makeAnew(cluster);
       await cluster.put('us-1', 'door', 'ours', { in: 'locks' });
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       await cluster.start('ap-1');
       const body = { body: new Uint8Array(1), contentType: 'text/plain' };
       expect(
@@ -56,9 +54,9 @@ describe('a namespace that was dropped and created again', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let questions = 0;
       cluster.passes = (from, to, message) => {
-        if (from === 'ap-1' && message[KIND] === REQUEST && asks(message[REQUEST_FIELD.call], 'query')) questions += 1;
+        if (from === 'ap-1' && message.kind === 'request' && asks(message.call, 'query')) questions += 1;
         // Nothing of a definition reaches it.
-        return to !== 'ap-1' || message[KIND] === PING || message[KIND] === PONG || message[KIND] === RESPONSE;
+        return to !== 'ap-1' || message.kind === 'ping' || message.kind === 'pong' || message.kind === 'response';
       };
       await cluster.node('us-1').service.namespaces.put('unheard', {}, optionsOf({ timeoutMs: 5_000 }));
       await cluster.time.sleep(5_000);

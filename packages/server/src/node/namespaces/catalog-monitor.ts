@@ -1,7 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import type { Peer } from '../cluster/peer.ts';
 import { Deadline } from '../runtime/deadline.ts';
 import { notReady } from '../runtime/errors.ts';
@@ -160,8 +159,8 @@ export class CatalogMonitor {
   async #fetchDefaultNamespaceFrom({ node }: Peer): Promise<void> {
     const { calls, catalog } = this.#context;
     const interruptionsBefore = this.#interruptions;
-    const definitionKeys = [definitionKey(DEFAULT_NAMESPACE)];
-    const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, [FETCH, definitionKeys], fetchResult).catch(() => []);
+    const keys = [definitionKey(DEFAULT_NAMESPACE)];
+    const rows = await calls.call(node, REQUEST_ID, ASK_MS_MAX, { kind: 'fetch', keys }).catch(() => []);
     catalog.learnRows(rows);
     if (this.#interruptions > interruptionsBefore) {
       await this.#reread();

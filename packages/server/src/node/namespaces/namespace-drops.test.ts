@@ -1,7 +1,5 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 
@@ -79,7 +77,7 @@ describe('a dropped namespace', () => {
   it('keeps every write that was acknowledged before the drop, even if only one region had it', () =>
     onDroppingCluster(async (cluster) => {
       await createFilled(cluster);
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH && message[KIND] !== CHOSEN;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch' && message.kind !== 'chosen';
       for (const mode of MODES) await cluster.put('ap-1', 'late', 'late', { in: mode });
       for (const mode of MODES) await cluster.node('us-1').service.drops.drop(mode, optionsOf());
       cluster.passes = () => true;
@@ -144,7 +142,7 @@ describe('a dropped namespace', () => {
         cluster.simulated.jumpClock(cluster.member(node), HOUR_MS);
         cluster.crash(node);
         // It can ask a majority before any ping has given it the time.
-        cluster.passes = (_from, to, message) => !(to === node && message[KIND] === PING);
+        cluster.passes = (_from, to, message) => !(to === node && message.kind === 'ping');
         await cluster.start(node);
         await cluster.time.sleep(3_000);
         cluster.passes = () => true;

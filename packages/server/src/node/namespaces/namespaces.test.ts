@@ -1,9 +1,6 @@
 // @module-tag ci
 
 import type { Call } from '@meridian/core/protocol/calls';
-import { MERGE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -63,7 +60,7 @@ describe('namespaces', () => {
   it('can be used through every node immediately, even before the definition has reached it', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       // Nothing streams: whoever is asked must ask itself.
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       for (const mode of ['eventual', 'strong'] as const) {
         const placement = { us: 1, eu: 1 };
         await cluster.node('ap-1').service.namespaces.put(mode, { mode, placement }, optionsOf());
@@ -87,7 +84,7 @@ describe('namespaces', () => {
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'old', { in: 'shop' });
       await cluster.settle();
-      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
+      cluster.passes = (_from, to, message) => !(to === 'ap-1' && message.kind === 'replicationBatch');
       await cluster.node('us-1').service.drops.drop('shop', optionsOf());
       await cluster.node('us-1').service.namespaces.put('shop', { mode: 'strong' }, optionsOf());
       await cluster.put('us-1', 'key', 'new', { in: 'shop' });
@@ -161,8 +158,8 @@ describe('namespaces', () => {
       // The proposal arrives, and every response to it is lost.
       let isProposed = false;
       cluster.passes = (from, to, message) => {
-        if (isProposed && to === 'us-1' && message[KIND] === RESPONSE) return false;
-        if (from === 'us-1' && message[KIND] === REQUEST && isAccept(message[REQUEST_FIELD.call])) isProposed = true;
+        if (isProposed && to === 'us-1' && message.kind === 'response') return false;
+        if (from === 'us-1' && message.kind === 'request' && isAccept(message.call)) isProposed = true;
         return true;
       };
       const made = cluster.node('us-1').service.namespaces.put('shop', {}, optionsOf({ timeoutMs: 500 }));
@@ -279,7 +276,7 @@ describe('namespaces', () => {
       await cluster.settle();
       // ap-1 receives no write, neither from a stream nor ahead of one.
       cluster.passes = (_from, to, message) =>
-        to !== 'ap-1' || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
+        to !== 'ap-1' || !(message.kind === 'replicationBatch' || carries(message, 'merge'));
       cluster.split('us-1', 'eu-1');
       await cluster.put('us-1', 'key', 'one', { in: 'last' });
       await cluster.time.sleep(5);

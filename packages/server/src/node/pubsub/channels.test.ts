@@ -1,5 +1,4 @@
 import type { MeridianError } from '@meridian/core/base/errors';
-import { PUBLISHED, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { CHANNEL_LIMITS, PING_MS } from '../runtime/limits.ts';
@@ -31,7 +30,7 @@ it('keeps messages in the regions of their namespace, and ends subscriptions whe
       new Map([['news', 2]]),
     );
     const sentTo: string[] = [];
-    cluster.passes = (_from, to, [kind]) => kind !== PUBLISHED || sentTo.push(to) > 0;
+    cluster.passes = (_from, to, { kind }) => kind !== 'published' || sentTo.push(to) > 0;
     await channels.publish('shop', NEWS, Uint8Array.of(1), OPTIONS);
     await drops.drop('shop', OPTIONS);
     await cluster.time.sleep(PING_MS);
@@ -45,7 +44,7 @@ it('holds messages back for a write that does not arrive, in their order, and no
     const lastWrites = new Map();
     const publish = (body: Uint8Array) =>
       channelsAt(cluster, 'us-1').publish('default', NEWS, body, { ...OPTIONS, lastWrites });
-    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'replicationBatch';
     await cluster.put('us-1', 'key', 'value', { lastWrites });
     await publish(Uint8Array.of(1));
     await cluster.time.sleep(PING_MS);

@@ -1,16 +1,8 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import {
-  SUBSCRIBERS,
-  type SubscribersCall,
-  type SubscribersResult,
-  subscribersResult,
-} from '@meridian/core/protocol/calls';
-import { EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { vector } from '@meridian/core/protocol/message-fields';
-import { PUBLISHED, PUBLISHED_FIELD, type Published } from '@meridian/core/protocol/messages';
-import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { CallFailed } from '../cluster/calls.ts';
 import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
@@ -41,11 +33,11 @@ type Dependencies = Pick<
  * Clients subscribe to a *topic*: a channel, a pattern of channel names, or a shard channel (as in Redis).
  */
 export class Channels implements ChannelService {
-  readonly calls: CallHandlers<typeof SUBSCRIBERS> = {
-    [SUBSCRIBERS]: (call) => Promise.resolve().then(() => this.countLocalSubscribers(call)),
+  readonly calls: CallHandlers<'subscribers'> = {
+    subscribers: (call) => Promise.resolve().then(() => this.countLocalSubscribers(call)),
   };
-  readonly messages: MessageHandlers<typeof PUBLISHED> = {
-    [PUBLISHED]: (message, peer) => this.onPublished(peer.node, message),
+  readonly messages: MessageHandlers<'published'> = {
+    published: (message, peer) => this.onPublished(peer.node, message),
   };
   readonly #context: Dependencies;
   readonly #namespaces: Namespaces;
@@ -110,7 +102,13 @@ export class Channels implements ChannelService {
     checkTopicCountLimit(names?.length ?? 0);
     for (const nameOrPrefix of [start, ...(names ?? [])]) checkName({ name: nameOrPrefix });
     const namespace = await this.#withNamespace(name, options, (found) => found);
-    const call: SubscribersCall = [SUBSCRIBERS, namespace.id, kind, names ?? null, start];
+    const call: Call<'subscribers'> = {
+      kind: 'subscribers',
+      namespace: namespace.id,
+      subscriptionKind: kind,
+      names: names ?? null,
+      prefix: start,
+    };
     const localCounts = this.countLocalSubscribers(call);
     const livePeers = [...peers.all()].filter(
       (peer) => this.#receivesMessagesOf(peer, namespace) && peers.isLive(peer),
@@ -124,12 +122,12 @@ export class Channels implements ChannelService {
   /** Asks a peer for its subscription counts. A peer that has gone down meanwhile counts as having no subscribers. */
   async #fetchCounts(
     peer: Peer,
-    call: SubscribersCall,
+    call: Call<'subscribers'>,
     { requestId, timeoutMs }: RequestOptions,
-  ): Promise<SubscribersResult> {
+  ): Promise<Result<'subscribers'>> {
     const { calls, peers } = this.#context;
     try {
-      return await calls.call(peer.node, requestId, timeoutMs, call, subscribersResult);
+      return await calls.call(peer.node, requestId, timeoutMs, call);
     } catch (error) {
       if (!peers.isLive(peer) || (error instanceof MeridianError && error.code === 'SHUTTING_DOWN')) return [];
       if (!(error instanceof CallFailed)) throw error;
@@ -143,11 +141,11 @@ export class Channels implements ChannelService {
   /**
    * Calls `use` with the namespace. The call is synchronous, unless the namespace is not yet known here.
    */
-  #withNamespace<Result>(
+  #withNamespace<Value>(
     name: string,
     options: RequestOptions,
-    use: (namespace: Namespace) => Result,
-  ): Result | Promise<Result> {
+    use: (namespace: Namespace) => Value,
+  ): Value | Promise<Value> {
     const { catalog } = this.#context;
     const known = catalog.get(name);
     return known ? use(known) : this.#namespaces.find(name, options).then(use);
@@ -171,12 +169,11 @@ export class Channels implements ChannelService {
     );
   }
 
-  onPublished(from: NodeName, message: Published): void {
+  onPublished(from: NodeName, message: Message<'published'>): void {
     if (!this.#relay.recordIfNewBatch(from, message)) return;
     let bytes = 0;
-    for (const [_namespace, _isShard, name, bodies] of message[PUBLISHED_FIELD.runs])
-      for (const body of bodies) bytes += bytesOfMessage(name, body);
-    const precedingWrites = vectorFromWire(readExtraField(message, EXTRA.precedingWrites, vector) ?? []);
+    for (const { channel, bodies } of message.runs) for (const body of bodies) bytes += bytesOfMessage(channel, body);
+    const { precedingWrites = EMPTY_VECTOR } = message;
     this.#inbox.deliverWhenReady(from, { precedingWrites, bytes, deliver: () => this.#deliver(message) });
   }
 
@@ -184,15 +181,20 @@ export class Channels implements ChannelService {
    * Passes a peer's batch to the local subscribers. The batch consists of *runs*: consecutive messages on one channel.
    * The rest of a run is skipped if its channel has no subscribers here.
    */
-  #deliver(message: Published): void {
-    for (const [namespace, isShard, name, bodies] of message[PUBLISHED_FIELD.runs]) {
+  #deliver(message: Message<'published'>): void {
+    for (const { namespace, isShard, channel: name, bodies } of message.runs) {
       const channel: Channel = { kind: isShard ? 'shard' : 'channel', name };
       for (const body of bodies) if (this.#subscriptions.queueForDelivery(namespace, channel, body) === 0) break;
     }
   }
 
   /** Counts this node's subscribers per topic, for `count` here or at a peer. */
-  countLocalSubscribers([, namespace, kind, names, start]: SubscribersCall): SubscribersResult {
+  countLocalSubscribers({
+    namespace,
+    subscriptionKind: kind,
+    names,
+    prefix: start,
+  }: Call<'subscribers'>): Result<'subscribers'> {
     return this.#subscriptions.topicsInNamespace(namespace)?.count({ kind, names: names ?? undefined, start }) ?? [];
   }
 

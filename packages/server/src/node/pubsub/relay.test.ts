@@ -1,5 +1,5 @@
 import type { NamespaceId, NodeName } from '@meridian/core/base/ids';
-import { PUBLISHED, type Published } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../test/simulation/ports/seeded-random.ts';
@@ -13,17 +13,16 @@ const { waitingBytesMax, waitingMsMax, linkBytesMax } = CHANNEL_LIMITS;
 
 function relayOn({ clock }: StoreAlone) {
   const link = { queued: 0, isUp: true };
-  const sent: Published[] = [];
+  const sent: Message<'published'>[] = [];
   const links = {
     queuedBytes: () => link.queued,
-    send: (_to: string, batch: Published) => link.isUp && sent.push(batch),
+    send: (_to: string, batch: Message<'published'>) => link.isUp && sent.push(batch),
   };
   const relay = new Relay(links as never, clock, new SeededRandom(1));
   const publish = (namespace: string, bytes = 1) =>
     relay.send(PEER, namespace as NamespaceId, { kind: 'channel', name: 'news' }, new Uint8Array(bytes), EMPTY_VECTOR);
   /** The namespaces of the messages in each batch. */
-  const batches = () =>
-    sent.map(([, , , runs]) => runs.flatMap(([namespace, , , bodies]) => bodies.map(() => namespace)));
+  const batches = () => sent.map(({ runs }) => runs.flatMap(({ namespace, bodies }) => bodies.map(() => namespace)));
   return { relay, link, sent, publish, batches };
 }
 
@@ -76,11 +75,9 @@ it('takes each batch once, also from a sender that has restarted', () =>
       ['first', 1],
       ['second', 1],
     ] as const;
-    expect(arrivals.map(([origin, count]) => relay.recordIfNewBatch(PEER, [PUBLISHED, origin, count, []]))).toEqual([
-      true,
-      true,
-      false,
-      false,
-      true,
-    ]);
+    expect(
+      arrivals.map(([processId, number]) =>
+        relay.recordIfNewBatch(PEER, { kind: 'published', processId, number, runs: [] }),
+      ),
+    ).toEqual([true, true, false, false, true]);
   }));

@@ -1,7 +1,5 @@
 import type { NamespaceId, NodeName } from '@meridian/core/base/ids';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { PUBLISHED, type Published } from '@meridian/core/protocol/messages';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Message } from '@meridian/core/protocol/messages';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -13,8 +11,7 @@ import { appendToRun, canAppendToRun, type MessageRun, RUN_BYTES } from './run.t
 
 /** The interval at which a busy link is polled. */
 const RETRY_MS = 5;
-/** The length of a batch's `origin`, which is the `#processId` of its sender. */
-const ORIGIN_LENGTH = 12;
+const PROCESS_ID_LENGTH = 12;
 
 /** A *run* is a sequence of consecutive messages on one channel. `sinceMs` is when its first message was queued. */
 interface QueuedRun extends MessageRun {
@@ -50,7 +47,7 @@ export class Relay {
   readonly #random: Random;
   readonly #queues = new Map<NodeName, Queue>();
   /** Identifies the last batch that was received from each node, in order to detect duplicates. */
-  readonly #lastReceived = new Map<NodeName, { readonly origin: string; readonly number: number }>();
+  readonly #lastReceived = new Map<NodeName, { readonly processId: string; readonly number: number }>();
   /**
    * A random id of this process. Batch numbers start again after a restart, and the id keeps new batches
    * from being mistaken for duplicates.
@@ -107,27 +104,28 @@ export class Relay {
   }
 
   #sendBatch(to: NodeName, batch: readonly QueuedRun[]): void {
-    this.#processId ??= this.#random.id(ORIGIN_LENGTH);
-    const runs = batch.map(
-      ({ namespace, channel, bodies }) => [namespace, channel.kind === 'shard', channel.name, bodies] as const,
-    );
-    const message: Published = [PUBLISHED, this.#processId, ++this.#lastBatchNumber, runs];
-    const after = batch.reduce((all, run) => join(all, run.precedingWrites), EMPTY_VECTOR);
-    if (
-      this.#links.send(
-        to,
-        after.size > 0 ? withExtras(message, [[EXTRA.precedingWrites, vectorToWire(after)]]) : message,
-      )
-    )
-      return;
+    this.#processId ??= this.#random.id(PROCESS_ID_LENGTH);
+    const message: Message<'published'> = {
+      kind: 'published',
+      processId: this.#processId,
+      number: ++this.#lastBatchNumber,
+      runs: batch.map(({ namespace, channel, bodies }) => ({
+        namespace,
+        isShard: channel.kind === 'shard',
+        channel: channel.name,
+        bodies,
+      })),
+      precedingWrites: batch.reduce((all, run) => join(all, run.precedingWrites), EMPTY_VECTOR),
+    };
+    if (this.#links.send(to, message)) return;
     for (const { bodies } of batch) this.droppedCount += bodies.length;
   }
 
   /** Whether a batch is not a duplicate. The transport delivers batches in order, but may deliver one more than once. */
-  recordIfNewBatch(from: NodeName, [, origin, number]: Published): boolean {
+  recordIfNewBatch(from: NodeName, { processId, number }: Message<'published'>): boolean {
     const last = this.#lastReceived.get(from);
-    if (last?.origin === origin && number <= last.number) return false;
-    this.#lastReceived.set(from, { origin, number });
+    if (last?.processId === processId && number <= last.number) return false;
+    this.#lastReceived.set(from, { processId, number });
     return true;
   }
 }

@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import { addressBlock } from '@meridian/core/cluster/access/address-block';
 import { RateBuckets } from '@meridian/core/cluster/access/rate-buckets';
 import { type Rate, type RateLimits, rateForRoles } from '@meridian/core/cluster/access/rate-limits';
-import type { ReportedUsage } from '@meridian/core/protocol/extra-fields';
+import type { ReportedUsage } from '@meridian/core/protocol/ping';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { COUNTED_CLIENTS_MAX, PING_MS, REPORTED_CLIENTS_MAX } from '../runtime/limits.ts';
@@ -82,13 +82,13 @@ export class RequestLimiter implements service.RequestLimits {
 
   /** Returns how much of their rate limits the clients have used since the last call, to be sent to the other nodes of the region. */
   takeUsageReport(): ReportedUsage {
-    return [
-      this.#addressBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
-      this.#credentialBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
-    ];
+    return {
+      byAddress: this.#addressBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+      byName: this.#credentialBuckets.takeUnreportedUsage(REPORTED_MS_MIN, REPORTED_CLIENTS_MAX),
+    };
   }
 
-  onReport([byAddress, byName]: ReportedUsage): void {
+  onReport({ byAddress, byName }: ReportedUsage): void {
     const nowMs = this.#clock.monotonicMs();
     this.#addressBuckets.chargeReportedUsage(byAddress, nowMs);
     this.#credentialBuckets.chargeReportedUsage(byName, nowMs);

@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { changeTo } from '../layout/rebalance/changing-cluster.testing.ts';
@@ -8,7 +6,7 @@ const MINUTE_MS = 60_000;
 
 /** From then on, only these nodes get the changes of us-1. */
 function streamOnlyTo(cluster: TestCluster, ...nodes: readonly string[]): void {
-  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message[KIND] !== REPLICATION_BATCH;
+  cluster.passes = (from, to, message) => from !== 'us-1' || nodes.includes(to) || message.kind !== 'replicationBatch';
 }
 
 async function replaceDisk(cluster: TestCluster, node: string): Promise<void> {
@@ -45,7 +43,7 @@ describe('after a disk was lost', () => {
       await cluster.time.sleep(1_000);
       const isOfPair = (node: string) => node === 'eu-1' || node === 'ap-1';
       cluster.passes = (from, to, message) =>
-        message[KIND] !== REQUEST || message[REQUEST_FIELD.requestId] !== 'compare' || (isOfPair(from) && isOfPair(to));
+        message.kind !== 'request' || message.requestId !== 'compare' || (isOfPair(from) && isOfPair(to));
       await replaceDisk(cluster, 'us-1');
       await cluster.time.sleep(MINUTE_MS);
       cluster.passes = () => true;

@@ -1,7 +1,4 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { MERGE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST, RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it, vi } from 'vitest';
@@ -14,7 +11,7 @@ import { compareInBootstrap } from './compare-stores.ts';
 /** Gives one store writes of a lost store, which no other store has. */
 async function leaveWith(cluster: TestCluster, node: string, added: readonly string[]): Promise<void> {
   const { passes } = cluster;
-  cluster.passes = (_from, _to, message) => !carries(message, MERGE);
+  cluster.passes = (_from, _to, message) => !carries(message, 'merge');
   await codeOf(
     cluster.node(node).service.recordImport.importRecords(
       added.map((key, at) => record(key, GONE, at + 1)),
@@ -40,7 +37,7 @@ describe('a comparison of stores', () => {
 
   it('repairs both stores and counts the records sent each way', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (_from, _to, message) => !carries(message, MERGE);
+      cluster.passes = (_from, _to, message) => !carries(message, 'merge');
       const away = (from: number, count: number) =>
         keys.slice(from, from + count).map((key, at) => record(key, GONE, from + at + 1));
       await codeOf(cluster.node('us-1').service.recordImport.importRecords(away(0, 3), optionsOf()));
@@ -75,7 +72,7 @@ describe('a comparison of stores', () => {
 
   it('compares with the other stores if one cannot be reached, and names that one', () =>
     onCluster({ us: 1, eu: 2, ap: 1 }, async (cluster) => {
-      cluster.passes = (_from, _to, message) => !carries(message, MERGE);
+      cluster.passes = (_from, _to, message) => !carries(message, 'merge');
       await codeOf(cluster.node('us-1').service.recordImport.importRecords([record('key', GONE, 1)], optionsOf()));
       cluster.passes = () => true;
       cluster.crash('eu-1');
@@ -98,7 +95,7 @@ describe('a comparison of stores', () => {
       await leaveWith(cluster, 'us-1', ['of-all']);
       const shown: string[] = [];
       cluster.passes = (_from, to, message) => {
-        if (to === 'eu-1' && message[KIND] === RESPONSE) shown.push(JSON.stringify(message));
+        if (to === 'eu-1' && message.kind === 'response') shown.push(JSON.stringify(message));
         return true;
       };
       await cluster.node('eu-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());
@@ -116,7 +113,7 @@ describe('a comparison of stores', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const missedDeletes = new MissedDeletes(cluster.member('us-1').process!.store);
       cluster.wipe('eu-1');
-      cluster.passes = (from, _to, message) => from !== 'eu-1' || message[KIND] !== REQUEST;
+      cluster.passes = (from, _to, message) => from !== 'eu-1' || message.kind !== 'request';
       await cluster.start('eu-1');
       await missedDeletes.addWitnesses(['eu-1' as StoreName], EMPTY_VECTOR);
       await cluster.time.sleep(20_000);
@@ -135,7 +132,7 @@ describe('a comparison of stores', () => {
       const seen = new Set<string>();
       cluster.passes = (_from, _to, message) => {
         const text = JSON.stringify(message);
-        if (message[KIND] === RESPONSE) for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
+        if (message.kind === 'response') for (const [key] of text.matchAll(/key-\d+|lost/g)) seen.add(key);
         return true;
       };
       await cluster.node('us-1').service.storeComparison.compareRegions(undefined, undefined, optionsOf());

@@ -15,8 +15,7 @@ import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placem
 import { PARTITIONS, type Partition, partitionOf } from '@meridian/core/cluster/placement/partition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
 import { compareBallots } from '@meridian/core/consensus/paxos/ballot';
-import { FETCH, fetchResult, SCAN, scanResult } from '@meridian/core/protocol/calls';
-import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
+import type { Call } from '@meridian/core/protocol/calls';
 import type { ComparedKeyRange } from '@meridian/core/replication/digests/range-digests';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { StoredRow } from '../../ports/store.ts';
@@ -260,14 +259,14 @@ export class StoreComparison implements ComparisonService {
     // The range excludes the key `after` and includes `upTo`.
     const to = range.upTo === endOfNamespace(namespaceIdOf(range.after)) ? range.upTo : smallestKeyAfter(range.upTo);
     for (let from: RecordKey | undefined = smallestKeyAfter(range.after); from !== undefined;) {
-      // Ask the peer for a page of keys, with no session token (`null`) and fingerprints instead of records (`true`).
-      const call = [SCAN, from, to, PAGE.rowsMax, PAGE.bytesMax, null, true] as const;
-      const [, theirRows, theirsComplete] = await calls.call(run.peer.node, requestId, { timeoutMs }, call, scanResult);
+      const call: Call<'scan'> = { kind: 'scan', from, to, ...PAGE, isFingerprints: true };
+      const { rows: theirRows, isComplete } = await calls.call(run.peer.node, requestId, { timeoutMs }, call);
+      const [theirLastKey] = theirRows.at(-1) ?? [];
       const localRows = await store.scan(from, to, PAGE).catch(rethrowAsMeridianError);
       // The two pages may end at different keys. Compare only up to the earlier end, and continue from there.
       const boundary = lowerKey(
         localRows.isComplete ? undefined : localRows.rows.at(-1)?.key,
-        theirsComplete ? undefined : theirRows.at(-1)?.[ROW_FIELD.key],
+        isComplete ? undefined : theirLastKey,
       );
       const isWithin = (key: RecordKey): boolean => boundary === undefined || compareKeys(key, boundary) <= 0;
       const peerFingerprints = new Map(theirRows.filter(([key]) => isWithin(key)));
@@ -333,7 +332,7 @@ export class StoreComparison implements ComparisonService {
     if (toFetch.length > 0) {
       const { requestId, timeoutMs } = options;
       const mayHaveDeletedKeys = !peer.isBootstrapped;
-      const rows = await calls.call(peer.node, requestId, { timeoutMs }, [FETCH, toFetch], fetchResult);
+      const rows = await calls.call(peer.node, requestId, { timeoutMs }, { kind: 'fetch', keys: toFetch });
       // A bootstrapping peer may still have values that were deleted. At the end of its own bootstrap, this store may
       // have made its last check for them, and does not know yet which keys its peers have garbage-collected.
       if (mayHaveDeletedKeys && bootstrap.isEnding)

@@ -1,6 +1,5 @@
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { isReadable } from '@meridian/core/replication/stored-record';
 import type { UpdateDecision, UpdateView } from '../../ports/store.ts';
@@ -108,7 +107,12 @@ export class CorruptRecords {
     for (const { store } of others) {
       const peer = peers.bestNodeOfStore(store);
       if (!peer?.isBootstrapped || !peers.isLive(peer)) return undefined;
-      const found = await calls.call(peer.node, 'scrub', { timeoutMs: FETCH_TIMEOUT_MS }, [FETCH, [key]], fetchResult);
+      const found = await calls.call(
+        peer.node,
+        'scrub',
+        { timeoutMs: FETCH_TIMEOUT_MS },
+        { kind: 'fetch', keys: [key] },
+      );
       rows.push(...found.map(([, bytes]) => ({ key, bytes })));
     }
     // If the key has no other replica, keep the corrupt record, because there is nothing to replace it with.

@@ -3,8 +3,7 @@
 // `store.shared` is set if several nodes use one database. Its `refresh` catches up with the other nodes' writes.
 
 import { compareKeys, type NodeName, namespaceIdOf, type StoreName } from '@meridian/core/base/ids';
-import { DIGESTS, type DigestsCall, type DigestsResult, digestsResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import type { Chunk } from '@meridian/core/replication/digests/chunk-list';
 import {
   type ComparedKeyRange,
@@ -62,8 +61,8 @@ export async function* findDifferingRanges(
 ): AsyncGenerator<ComparedKeyRange> {
   const { spotCheckAgeMs: ageMs } = options;
   if (ageMs !== undefined) context.storeChunks.flagOldestForRescan(namespaceIdOf(range.after), ageMs);
-  const extras: Extras = ageMs !== undefined && peer.isStoreShared ? [[EXTRA.spotCheck, ageMs]] : [];
-  for await (const coarseRange of compare(context, peer, range, CHUNKS_PER_DIGEST, options, extras))
+  const peerAgeMs = peer.isStoreShared ? ageMs : undefined;
+  for await (const coarseRange of compare(context, peer, range, CHUNKS_PER_DIGEST, options, peerAgeMs))
     yield* compare(context, peer, coarseRange, 1, options);
 }
 
@@ -89,28 +88,28 @@ export async function* findRangesThatKeepDiffering(
   for (const differing of ranges) yield* compare(context, peer, differing, 1, options);
 }
 
-/** Yields the parts of a range whose digests differ from the peer's. `firstExtras` go with the first call only. */
+/** Yields the parts of a range whose digests differ from the peer's. `spotCheckAgeMs` goes with the first call only. */
 async function* compare(
   context: Dependencies,
   peer: Peer,
   { after, upTo }: ComparedKeyRange,
   chunksPerDigest: number,
   options: ComparisonOptions,
-  firstExtras: Extras = [],
+  spotCheckAgeMs?: number,
 ): AsyncGenerator<ComparedKeyRange> {
   const { store, storeChunks } = context;
-  // The number of keys per digest. `chunkKeys` is the average number of keys in a chunk.
-  const keys = chunksPerDigest * storeChunks.chunkKeys;
+  // `chunkKeys` is the average number of keys in a chunk.
+  const keysPerDigest = chunksPerDigest * storeChunks.chunkKeys;
   const pair = storePairWith(context, peer.storeName);
   for (let rangeStart = after; rangeStart !== upTo;) {
-    const call = [DIGESTS, rangeStart, upTo, keys] as const;
-    const [, coveredUpTo, bytes] = await requestDigests(
-      context,
-      peer,
-      call,
-      options,
-      rangeStart === after ? firstExtras : [],
-    );
+    const call: Call<'digests'> = {
+      kind: 'digests',
+      after: rangeStart,
+      upTo,
+      keysPerDigest,
+      spotCheckAgeMs: rangeStart === after ? spotCheckAgeMs : undefined,
+    };
+    const { upTo: coveredUpTo, digests } = await requestDigests(context, peer, call, options);
     await store.shared?.refresh().catch(rethrowAsMeridianError);
     const { chunks } = await readChunks(
       context,
@@ -118,7 +117,7 @@ async function* compare(
       Number.POSITIVE_INFINITY,
       pair,
     );
-    yield* differingRanges({ after: rangeStart, upTo: coveredUpTo }, chunks, decodeRanges(bytes), pair);
+    yield* differingRanges({ after: rangeStart, upTo: coveredUpTo }, chunks, decodeRanges(digests), pair);
     rangeStart = coveredUpTo;
   }
 }
@@ -127,13 +126,12 @@ async function* compare(
 async function requestDigests(
   { calls, clock, peers }: Dependencies,
   peer: Peer,
-  call: DigestsCall,
+  call: Call<'digests'>,
   { requestId, timeoutMs }: RequestOptions,
-  extras: Extras,
-) {
+): Promise<Result<'digests'>> {
   for (const untilMs = clock.monotonicMs() + RETRY_FOR_MS; ;) {
     try {
-      return await calls.call(peer.node, requestId, { timeoutMs }, call, digestsResult, extras);
+      return await calls.call(peer.node, requestId, { timeoutMs }, call);
     } catch (error) {
       const mayStillBeComputing = error instanceof CallFailed && error.wasSent && peers.isLive(peer) && peer.isServing;
       if (!mayStillBeComputing || clock.monotonicMs() >= untilMs) throw error;
@@ -153,15 +151,15 @@ export function scanAgain(context: Dependencies, { after, upTo }: ComparedKeyRan
 export async function handleDigestsCall(
   context: Dependencies,
   from: NodeName,
-  [, after, upTo, keys]: DigestsCall,
-  spotCheckAgeMs?: number,
-): Promise<DigestsResult> {
+  { after, upTo, keysPerDigest, spotCheckAgeMs }: Call<'digests'>,
+): Promise<Result<'digests'>> {
   const { store, placement } = context;
   const pair = storePairWith(context, placement.node(from)?.store as StoreName);
   await store.shared?.refresh().catch(rethrowAsMeridianError);
   if (spotCheckAgeMs !== undefined) context.storeChunks.flagOldestForRescan(namespaceIdOf(after), spotCheckAgeMs);
   const read = await readChunks(context, { after, upTo }, RECOMPUTE_MS_MAX, pair);
-  return [store.id, read.upTo, encodeRanges(combineIntoRangeDigests(read.chunks, pair, keys))];
+  const digests = encodeRanges(combineIntoRangeDigests(read.chunks, pair, keysPerDigest));
+  return { storeId: store.id, upTo: read.upTo, digests };
 }
 
 /** Restricts digests to the keys that both this store and `other` hold. */

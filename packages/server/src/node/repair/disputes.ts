@@ -1,7 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { type RecordKey, type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { absentResult } from '@meridian/core/protocol/calls';
-import { accusationsResult, EXTRA, type ReportedAccusations } from '@meridian/core/protocol/extra-fields';
+import type { ReportedAccusation } from '@meridian/core/protocol/calls/repair';
 import type { Peer } from '../cluster/peer.ts';
 import { pollUntil } from '../runtime/timing.ts';
 import type { Dispute } from '../service/replication.ts';
@@ -34,22 +33,22 @@ export class Disputes {
       ...this.#servingPeers().map(async (peer) => [peer.storeName, await this.#accusationsOf(peer, options)] as const),
     ]);
     return reports.flatMap(([store, accusations]) =>
-      accusations.map(([accused, keys, samples]) => ({
+      accusations.map(({ accused, keys, sampleKeys }) => ({
         store,
         missingAt: storeNameOf(accused),
         keys,
-        samples: samples.map(sampleKeyOf),
+        samples: sampleKeys.map(sampleKeyOf),
       })),
     );
   }
 
   /** A store with a mismatch cannot read its rows, and its evidence ends with the mismatch. */
-  async ownAccusations(): Promise<ReportedAccusations> {
+  async ownAccusations(): Promise<readonly ReportedAccusation[]> {
     if (!this.#context.status.isStoreReachable) return [];
     return Promise.all(
       openAccusations(this.#context).map(async ({ accused, keys, samples }) => {
         const sampleKeys = await Promise.all(samples.map((sequence) => this.#keysAt(sequence)));
-        return [accused, keys, sampleKeys.flat()] as const;
+        return { accused, keys, sampleKeys: sampleKeys.flat() };
       }),
     );
   }
@@ -71,7 +70,7 @@ export class Disputes {
     const { incompleteStores } = this.#context;
     const peers = this.#servingPeers();
     const reports = await Promise.all(peers.map((peer) => this.#accusationsOf(peer, withHalfTimeout(options))));
-    const accusedByOthers = reports.flat().map(([accused]) => accused);
+    const accusedByOthers = reports.flat().map(({ accused }) => accused);
     const accusedHere = openAccusations(this.#context).map(({ accused }) => accused);
     const toClear = peers.filter(
       ({ storeId }) => incompleteStores.has(storeId) && !accusedByOthers.includes(storeId as StoreId),
@@ -84,8 +83,7 @@ export class Disputes {
 
   async #clear(peer: Peer, options: RequestOptions): Promise<void> {
     const accused = peer.storeId as StoreId;
-    const request = { fields: [[EXTRA.clearsAccusation, accused]] as const, result: absentResult, changesStore: true };
-    await sendRequest(this.#context, peer, request, options);
+    await sendRequest(this.#context, peer, { kind: 'clearAccusation', accused }, options);
   }
 
   /** Handles the request of a peer's `clearOwnAccusations`. */
@@ -103,9 +101,8 @@ export class Disputes {
     return peers.otherStores().flatMap(([name]) => (peers.isStoreServing(name) && peers.bestNodeOfStore(name)) || []);
   }
 
-  async #accusationsOf(peer: Peer, options: RequestOptions): Promise<ReportedAccusations> {
-    const request = { fields: [[EXTRA.wantsAccusations, true]] as const, result: accusationsResult };
-    const [_id, _claims, _areAbsent, accusations] = await sendRequest(this.#context, peer, request, options);
+  async #accusationsOf(peer: Peer, options: RequestOptions): Promise<readonly ReportedAccusation[]> {
+    const { accusations } = await sendRequest(this.#context, peer, { kind: 'accusations' }, options);
     return accusations;
   }
 }

@@ -13,13 +13,8 @@ import {
 } from '@meridian/core/base/ids';
 import { namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
 import { decodeBallots, isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import {
-  dropPreviewResult,
-  EXTRA,
-  type ReportedDropPreview,
-  SAMPLE_KEYS_MAX,
-} from '@meridian/core/protocol/extra-fields';
-import { recordKey as recordKeyShape } from '@meridian/core/protocol/message-fields';
+import { type ReportedDropPreview, SAMPLE_KEYS_MAX } from '@meridian/core/protocol/calls/repair';
+import { RECORD_KEY_LENGTH_MAX } from '@meridian/core/protocol/fields';
 import { descends } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { hiddenFromReadsAtMs, isReadable } from '@meridian/core/replication/stored-record';
@@ -49,26 +44,25 @@ export class DropPreviews {
 
   async preview(name: string, cursor: string | undefined, options: RequestOptions): Promise<DropPreview> {
     const store = name as StoreName;
-    const from = cursor ?? '';
-    if (!recordKeyShape.check(from))
+    const from = (cursor ?? '') as RecordKey;
+    if (from.length > RECORD_KEY_LENGTH_MAX)
       throw new MeridianError('INVALID_BODY', 'The cursor is invalid. Pass the "cursor" of the previous response.');
-    const [erased, kept, samples, next] =
+    const { erased, kept, sampleKeys, next } =
       store === this.#context.self.store
         ? await this.previewHere(from, options)
         : await this.#previewAt(store, from, options);
-    return { store, erased, kept, samples: samples.map(sampleKeyOf), cursor: next };
+    return { store, erased, kept, samples: sampleKeys.map(sampleKeyOf), cursor: next };
   }
 
   /** Whether this store certainly has nothing to erase. `false` if it is too large to be checked in one request. */
   async findsNothing(options: RequestOptions): Promise<boolean> {
-    const [erased, _kept, _samples, next] = await this.previewHere('' as RecordKey, options);
+    const { erased, next } = await this.previewHere('' as RecordKey, options);
     return erased === 0 && next === null;
   }
 
   async #previewAt(store: StoreName, from: RecordKey, options: RequestOptions): Promise<ReportedDropPreview> {
     const peer = liveNodeOf(this.#context, store);
-    const request = { fields: [[EXTRA.previewsDropFrom, from]] as const, result: dropPreviewResult };
-    const [_id, _claims, _areAbsent, preview] = await sendRequest(this.#context, peer, request, options);
+    const { preview } = await sendRequest(this.#context, peer, { kind: 'previewDrop', from }, options);
     return preview;
   }
 
@@ -90,7 +84,7 @@ export class DropPreviews {
       from = this.#firstInNamespaceFrom(isComplete || !last ? to : smallestKeyAfter(last.key));
       if (deadline.isOver) break;
     }
-    return [erasedCount, keptCount, samples, from ?? null];
+    return { erased: erasedCount, kept: keptCount, sampleKeys: samples, next: from ?? null };
   }
 
   /** `key` itself if it lies in a namespace, and otherwise the start of the next namespace. */

@@ -1,5 +1,5 @@
 import { type RecordKey, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import { SAMPLE_KEYS_MAX } from '@meridian/core/protocol/extra-fields';
+import { SAMPLE_KEYS_MAX } from '@meridian/core/protocol/calls/repair';
 import type { BackgroundTask } from '../runtime/background-task.ts';
 import type { NodeContext } from '../store/context.ts';
 import { openAccusations, saveAccusation } from '../store/losses/accusations.ts';

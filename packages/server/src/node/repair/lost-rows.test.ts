@@ -1,5 +1,4 @@
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
-import { hasExtraFields } from '@meridian/core/protocol/messages';
+import { decodeIfKind, encodeMessage } from '@meridian/core/protocol/wire';
 import { expect, it } from 'vitest';
 import { compareAt, countAtUsAndEu, loseRows } from '../../../../../test/simulation/scenarios/lost-rows.testing.ts';
 import * as scenarios from '../../../../../test/simulation/scenarios/lost-rows.ts';
@@ -10,10 +9,11 @@ for (const [name, play] of Object.entries(scenarios)) it(name, () => play());
 
 it('a node reports an incomplete peer that has not been notified yet', () =>
   onCluster({ us: 1, eu: 1 }, async (cluster) => {
-    cluster.passes = (_from, to, message) => {
-      const extras = to === 'us-1' && hasExtraFields(message) ? (message.at(-1) as [number][]) : [];
-      extras.splice(0, extras.length, ...extras.filter(([tag]) => tag !== EXTRA.incomplete));
-      return true;
+    const { network } = cluster.simulated;
+    const send = network.send.bind(network);
+    network.send = (from, to, wire) => {
+      const ping = to === 'us-1' && decodeIfKind('ping', wire);
+      return send(from, to, ping ? encodeMessage({ ...ping, incomplete: undefined }) : wire);
     };
     await countAtUsAndEu(cluster);
     await loseRows(cluster, 'us-1');

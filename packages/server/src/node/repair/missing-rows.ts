@@ -1,7 +1,5 @@
 import { type NodeName, namespaceIdOf, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { ABSENT, absentResult } from '@meridian/core/protocol/calls';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { descends, meet } from '@meridian/core/record/causality/version-vector';
 import { decodeRecord, decodeVector } from '@meridian/core/record/codec/record-codec';
 import { collectableFromMs, isReadable } from '@meridian/core/replication/stored-record';
@@ -77,9 +75,7 @@ export class MissingRows {
     const { calls, incompleteStores } = this.#context;
     const keys = rows.filter(([, bytes]) => !isRegisterBytes(bytes) && this.#isLive(bytes, peer)).map(([key]) => key);
     if (keys.length === 0 || incompleteStores.includesThisStore) return;
-    await calls.call(peer.node, options.requestId, options.timeoutMs, [ABSENT, keys], absentResult, [
-      [EXTRA.senderLacks, true],
-    ]);
+    await calls.call(peer.node, options.requestId, options.timeoutMs, { kind: 'reportLacked', keys });
   }
 
   /** Handles the call of a peer's `onMissingHere`. */

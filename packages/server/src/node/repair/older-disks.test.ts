@@ -27,7 +27,7 @@ it.each([
     findRolledBackStores(
       stub({
         store: { id: 'us.new' },
-        bootstrap: { rollback: [isProven, [['us.old', 5]]] },
+        bootstrap: { rollback: { isProven, held: [['us.old', 5]] } },
         peers: { otherStores: () => [] },
       }),
       vector({ ...claims, 'us.new': 3 }),

@@ -1,6 +1,6 @@
 import { type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
-import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
-import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
+import { vectorOf } from '@meridian/core/protocol/fields';
+import type { AnnouncedRollback } from '@meridian/core/protocol/ping';
 import { join, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { lastClaimReport, type Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -34,9 +34,8 @@ export function findRolledBackStores(
     // A store that suspects a rollback takes a new id. It reports whether the rollback is proven, and how many writes
     // of its former ids it has. If it has 90 writes of a former id, and a peer has merged 100, it was rolled back.
     // Only the former ids are checked: for the current id, the store is assumed to have all writes that were seen.
-    const [isProven, presentWrites] = rollbackReport;
-    return isProven ||
-      lacksOwnWrites(id, vectorFromWire([...presentWrites, [id, sequenceIn(highestSeen, id)]]), highestSeen)
+    const { isProven, held } = rollbackReport;
+    return isProven || lacksOwnWrites(id, vectorOf([...held, [id, sequenceIn(highestSeen, id)]]), highestSeen)
       ? [storeNameOf(id)]
       : [];
   };

@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { onStrongCluster } from '../strong/registers/strong-cluster.testing.ts';
@@ -19,7 +17,7 @@ async function leaveWithEuOnly(cluster: TestCluster, write: () => Promise<unknow
 function countComparisons(cluster: TestCluster): () => number {
   let count = 0;
   cluster.passes = (_from, _to, message) => {
-    if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'compare') count += 1;
+    if (message.kind === 'request' && message.requestId === 'compare') count += 1;
     return true;
   };
   return () => count;
@@ -49,7 +47,7 @@ describe('what only one region has of a region that stays down', () => {
   it('reaches the others: a write at level quorum that was never streamed', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       cluster.passes = (from, to, message) =>
-        !(from === 'us-1' && (message[KIND] === REPLICATION_BATCH || to === 'ap-1'));
+        !(from === 'us-1' && (message.kind === 'replicationBatch' || to === 'ap-1'));
       await cluster.put('us-1', 'key', 'value', { level: 'quorum' });
       cluster.crash('us-1');
       await cluster.time.sleep(2 * MINUTES_MS);

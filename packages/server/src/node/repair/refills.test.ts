@@ -16,7 +16,7 @@ const HEALTHY = {
   isStoreWorking: true,
   savesId: true,
   isRenewedMeanwhile: false,
-  response: 'eu.b' as string | Error,
+  response: undefined as Error | undefined,
 };
 type Situation = Partial<typeof HEALTHY>;
 
@@ -30,9 +30,9 @@ function refillsWith(situation: Situation) {
   });
   const call = async (node: string) => {
     asked.push(node);
-    if (given.response instanceof Error) throw given.response;
+    if (given.response) throw given.response;
     if (given.isRenewedMeanwhile) store.id = 'us.c';
-    return [given.response];
+    return {};
   };
   const context = {
     bootstrap: { isBootstrapped: () => given.isBootstrapped },
@@ -116,7 +116,7 @@ it.each<[string, string, Situation, string]>([
   ['us', 'its new id is not saved in time', { savesId: false }, 'OUTCOME_UNKNOWN'],
   ['us', 'a request for consent gets no response', { response: new CallFailed('', true) }, 'REPLICA_UNAVAILABLE'],
   ['eu', 'it takes a new id', {}, 'started'],
-  ['eu', 'it is bootstrapping already', { response: 'eu.a', eu: { isBootstrapped: false } }, 'started'],
+  ['eu', 'it is bootstrapping already', { eu: { isBootstrapped: false } }, 'started'],
   ['eu', 'it is down', { eu: { isLive: false } }, 'LAYOUT_CONFLICT'],
   ['eu', 'the request gets no response', { response: new CallFailed('', true) }, 'OUTCOME_UNKNOWN'],
   ['eu', 'the request cannot be sent', { response: new CallFailed('', false) }, 'REPLICA_UNAVAILABLE'],

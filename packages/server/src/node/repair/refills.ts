@@ -1,7 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { StoreName } from '@meridian/core/base/ids';
-import { absentResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import type { Call } from '@meridian/core/protocol/calls';
 import { pollUntil } from '../runtime/timing.ts';
 import type { StartedRefill } from '../service/replication.ts';
 import type { RequestOptions } from '../service/request.ts';
@@ -44,27 +43,22 @@ export class Refills {
   }
 
   start(store: string, options: RequestOptions): Promise<StartedRefill> {
-    return this.#startAt(store as StoreName, () => this.startHere(options), [[EXTRA.refill, true]], options);
+    return this.#startAt(store as StoreName, () => this.startHere(options), { kind: 'startRefill' }, options);
   }
 
   keepRows(store: string, options: RequestOptions): Promise<StartedRefill> {
-    return this.#startAt(store as StoreName, () => this.keepRowsHere(options), [[EXTRA.keepsOldRows, true]], options);
+    return this.#startAt(store as StoreName, () => this.keepRowsHere(options), { kind: 'keepOldRows' }, options);
   }
 
   dropRestored(store: string, options: RequestOptions): Promise<StartedRefill> {
-    return this.#startAt(
-      store as StoreName,
-      () => this.dropRestoredHere(options),
-      [[EXTRA.keepsOldRows, false]],
-      options,
-    );
+    return this.#startAt(store as StoreName, () => this.dropRestoredHere(options), { kind: 'dropOldRows' }, options);
   }
 
-  /** Calls `startHere` if `store` is this node's. Otherwise sends `fields`, which make a node of that store call it. */
+  /** Calls `startHere` if `store` is this node's. Otherwise sends `call`, which makes a node of that store run it. */
   async #startAt(
     store: StoreName,
     startHere: () => Promise<void>,
-    fields: Extras,
+    call: Call<'startRefill' | 'keepOldRows' | 'dropOldRows'>,
     options: RequestOptions,
   ): Promise<StartedRefill> {
     if (store === this.#context.self.store) {
@@ -72,7 +66,7 @@ export class Refills {
       return { store };
     }
     const peer = liveNodeOf(this.#context, store);
-    await sendRequest(this.#context, peer, { fields, result: absentResult, changesStore: true }, options);
+    await sendRequest(this.#context, peer, call, options);
     return { store };
   }
 
@@ -162,9 +156,10 @@ export class Refills {
     );
     if (missing.length > 0) throw mustWaitFor(missing);
     const others = [...peers.all()].filter((peer) => peers.isLive(peer) && peer.isServing && !peers.sharesStore(peer));
-    // With `false`, the call only asks for permission. It throws if that peer cannot vote, or is starting a refill too.
-    const request = { fields: [[EXTRA.refill, false]] as const, result: absentResult };
-    await Promise.all(others.map((peer) => sendRequest(this.#context, peer, request, withHalfTimeout(options))));
+    // The call fails if that peer cannot vote, or is starting a refill too.
+    await Promise.all(
+      others.map((peer) => sendRequest(this.#context, peer, { kind: 'ensureVoting' }, withHalfTimeout(options))),
+    );
   }
 
   /**

@@ -1,7 +1,4 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import { DIGESTS, DIGESTS_FIELD, SCAN } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { onCluster, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -16,7 +13,7 @@ const MINUTES_MS = 60_000;
 function watchComparisons(cluster: TestCluster): () => readonly string[] {
   const pairs = new Set<string>();
   cluster.passes = (from, to, message) => {
-    if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'compare') pairs.add(`${from} ${to}`);
+    if (message.kind === 'request' && message.requestId === 'compare') pairs.add(`${from} ${to}`);
     return true;
   };
   return () => {
@@ -64,10 +61,9 @@ describe('a store', () => {
       let scans = 0;
       let differences = 0;
       cluster.passes = (from, _to, message) => {
-        if (from !== 'us-1' || message[KIND] !== REQUEST || message[REQUEST_FIELD.requestId] !== 'compare') return true;
-        if (carries(message, SCAN)) scans += 1;
-        if (carries(message, DIGESTS) && message[REQUEST_FIELD.call][DIGESTS_FIELD.keysPerDigest] === CHUNK_KEYS)
-          differences += 1;
+        if (from !== 'us-1' || message.kind !== 'request' || message.requestId !== 'compare') return true;
+        if (carries(message, 'scan')) scans += 1;
+        if (carries(message, 'digests') && message.call.keysPerDigest === CHUNK_KEYS) differences += 1;
         return true;
       };
       const compared = () => cluster.node('us-1').metrics().comparisons;

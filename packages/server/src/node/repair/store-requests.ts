@@ -2,21 +2,14 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, StoreName } from '@meridian/core/base/ids';
-import type { Shape } from '@meridian/core/base/shape';
-import { ABSENT } from '@meridian/core/protocol/calls';
-import type { Extras } from '@meridian/core/protocol/extra-fields';
+import type { Call, CallKind, Result } from '@meridian/core/protocol/calls';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RequestOptions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 
-export interface StoreRequest<Result> {
-  /** They travel on an ABSENT call with no keys. */
-  readonly fields: Extras;
-  readonly result: Shape<Result>;
-  /** If set, the outcome is unknown when no response arrives. */
-  readonly changesStore?: boolean;
-}
+/** The calls that change the receiver's store, so that their outcome is unknown if no response arrives. */
+const CHANGING_CALLS: readonly CallKind[] = ['startRefill', 'keepOldRows', 'dropOldRows', 'clearAccusation'];
 
 /** @throws INVALID_BODY for an unknown store; LAYOUT_CONFLICT if it is down */
 export function liveNodeOf({ peers, placement }: Pick<NodeContext, 'peers' | 'placement'>, store: StoreName): Peer {
@@ -36,17 +29,17 @@ export function liveNodeOf({ peers, placement }: Pick<NodeContext, 'peers' | 'pl
 }
 
 /** @throws REPLICA_UNAVAILABLE, OUTCOME_UNKNOWN, or the peer's error */
-export async function sendRequest<Result>(
+export async function sendRequest<Kind extends CallKind>(
   { calls }: Pick<NodeContext, 'calls'>,
   { node }: Peer,
-  { fields, result, changesStore }: StoreRequest<Result>,
+  call: Call & { readonly kind: Kind },
   { requestId, timeoutMs }: RequestOptions,
-): Promise<Result> {
+): Promise<Result<Kind>> {
   try {
-    return await calls.call(node, requestId, timeoutMs, [ABSENT, []], result, fields);
+    return await calls.call<Kind>(node, requestId, timeoutMs, call);
   } catch (error) {
     if (!(error instanceof CallFailed)) throw error;
-    const code = changesStore && error.wasSent ? 'OUTCOME_UNKNOWN' : 'REPLICA_UNAVAILABLE';
+    const code = CHANGING_CALLS.includes(call.kind) && error.wasSent ? 'OUTCOME_UNKNOWN' : 'REPLICA_UNAVAILABLE';
     throw new MeridianError(code, `${node} did not respond. Check "meridian status", and try again.`, { node });
   }
 }

@@ -1,5 +1,5 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { expect, it, vi } from 'vitest';
 import { manualClock, stub } from '../store/context.testing.ts';
 import { DeferredClaims } from '../store/freshness/deferred-claims.ts';
@@ -29,7 +29,7 @@ it.each<[string, Partial<typeof USUAL>, boolean]>([
       store: {},
     }),
   );
-  const batch = [REPLICATION_BATCH, ORIGIN, 'us-1.a', MERGED, 9, true, []] as unknown as ReplicationBatch;
+  const batch = stub<Message<'replicationBatch'>>({ origin: ORIGIN, from: MERGED, upTo: 9, isWhole: true, rows: [] });
   expect(deferral.tryDefer(batch, MERGED)).toBe(isDeferred);
   expect(deferredClaims.positionOf(ORIGIN)?.applied).toBe(isDeferred ? 9 : MERGED);
 });
@@ -48,16 +48,13 @@ function deferring(store = {}) {
       store,
     }),
   );
-  const tryDefer = ({ rows = [] as unknown[], isWhole = true, mergedTo = MERGED as number } = {}) =>
-    deferral.tryDefer(
-      [REPLICATION_BATCH, ORIGIN, 'us-1.a', MERGED, 9, isWhole, rows] as unknown as ReplicationBatch,
-      mergedTo as Sequence,
-    );
+  const tryDefer = ({ rows = [] as [][], isWhole = true, mergedTo = MERGED as number } = {}) =>
+    deferral.tryDefer(stub({ origin: ORIGIN, from: MERGED, upTo: 9, isWhole, rows }), mergedTo as Sequence);
   return { deferral, tryDefer, clock, origin, update };
 }
 
 it.each([
-  ['has rows', { rows: [[]] }, {}],
+  ['has rows', { rows: [[]] as [][] }, {}],
   ['does not reach the end of the index', { isWhole: false }, {}],
   ['does not follow what was merged', { mergedTo: 7 }, {}],
   ['arrives at a shared store', {}, { shared: {} }],

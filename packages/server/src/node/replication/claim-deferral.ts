@@ -1,5 +1,5 @@
 import { type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import type { ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from '../store/context.ts';
 
@@ -30,7 +30,7 @@ export class ClaimDeferral {
    * been merged. Returns false if the batch must be committed. `origin` is the sending store. A batch `isWhole` if it
    * reaches that store's latest write, and only then does it advance the claim.
    */
-  tryDefer([, origin, _follower, from, upTo, isWhole, rows]: ReplicationBatch, mergedTo: Sequence): boolean {
+  tryDefer({ origin, from, upTo, isWhole, rows }: Message<'replicationBatch'>, mergedTo: Sequence): boolean {
     if (rows.length > 0 || !isWhole || from !== mergedTo) return false;
     const { bootstrap, catalog, clock, localStore, peers, store } = this.#context;
     // Do not defer with one store per region, where empty batches are too few to matter. Nor during a layout change,

@@ -1,6 +1,6 @@
 import type { Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { ROW_FIELD, type WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { latestWriteTimeMs } from '@meridian/core/record/entries/record';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -12,8 +12,8 @@ const CHECKPOINTS_MAX = 2048;
  * because a read can rewrite a register's row.
  */
 export function firstWrittenAtMs(rows: WireRows): number | undefined {
-  const first = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row));
-  return first && latestWriteTimeMs(decodeRecord(first[ROW_FIELD.bytes]));
+  const [, first] = rows.find(([, row]) => !isRegisterBytes(row) && isReadable(row)) ?? [];
+  return first && latestWriteTimeMs(decodeRecord(first));
 }
 
 /** Tracks roughly when sequences were committed, in bounded memory. Replication lag is computed from it. */

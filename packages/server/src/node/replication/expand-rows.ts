@@ -9,9 +9,7 @@ import {
   storeNameOf,
 } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { deltaRow, deltaRows, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { REPLICATION_BATCH_FIELD, type ReplicationBatch, rowsOf } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { sequenceIn } from '@meridian/core/record/causality/version-vector';
 import { applyDelta, deltaTargetLength } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
@@ -76,10 +74,6 @@ interface Row {
   wholeRow: Uint8Array | undefined;
 }
 
-export function hasDeltas(batch: ReplicationBatch): boolean {
-  return readExtraField(batch, EXTRA.deltas, deltaRows) !== undefined;
-}
-
 /**
  * Expands deltas in up to three steps:
  * 1. Tries every base that is available in this region, and waits for those that are still on their way. Guessing is
@@ -104,7 +98,10 @@ export class RowExpander {
    * since. The stream must then be requested again.
    * @throws CallFailed, MeridianError
    */
-  async expand(source: SourceStream, batches: readonly ReplicationBatch[]): Promise<ReplicationBatch[] | undefined> {
+  async expand(
+    source: SourceStream,
+    batches: readonly Message<'replicationBatch'>[],
+  ): Promise<Message<'replicationBatch'>[] | undefined> {
     const latest = new Map<RecordKey, Row>();
     const byBatch = batches.map((batch) => parseBatchRows(batch, latest));
     const rows = byBatch.flat();
@@ -115,9 +112,9 @@ export class RowExpander {
     const fetched = await this.#fetch(source.node, unresolved);
     for (const row of unresolved) row.wholeRow = fetched.get(row.key);
     if (unresolved.some(isUnresolved)) return undefined;
-    return batches.map(([kind, origin, follower, from, upTo, isWhole, , stream], at) => {
-      const entries = (byBatch[at] as Row[]).map(({ key, wholeRow }) => [key, wholeRow as Uint8Array] as const);
-      return [kind, origin, follower, from, upTo, isWhole, entries, stream];
+    return batches.map((batch, at) => {
+      const wholeRows = (byBatch[at] as Row[]).map(({ key, wholeRow }) => [key, wholeRow as Uint8Array] as const);
+      return { ...batch, rows: wholeRows, deltas: undefined };
     });
   }
 
@@ -248,7 +245,7 @@ export class RowExpander {
     // Allow the time after which a silent stream counts as stalled, plus a round trip.
     const timeout = { timeoutMs: STREAM_STALL_MS + (this.#context.peers.get(node)?.rttMs ?? 0) };
     const calls = [...groupKeysForFetch(rows)].map((keys) =>
-      this.#context.calls.call(node, 'stream', timeout, [FETCH, keys], fetchResult),
+      this.#context.calls.call(node, 'stream', timeout, { kind: 'fetch', keys }),
     );
     return new Map((await Promise.all(calls)).flat());
   }
@@ -268,21 +265,18 @@ function isUnresolved({ wholeRow }: Row): boolean {
   return wholeRow === undefined;
 }
 
-function parseBatchRows(batch: ReplicationBatch, latest: Map<RecordKey, Row>): Row[] {
-  const deltas = new Map(
-    (readExtraField(batch, EXTRA.deltas, deltaRows) ?? []).map((delta) => [delta[deltaRow.field.rowIndex], delta]),
-  );
-  return rowsOf(batch).map(([key, receivedBytes], at) => {
-    const [, isAtNeighbour = false, sequence = 0] = deltas.get(at) ?? [];
-    const wholeRow = deltas.has(at) ? undefined : receivedBytes;
+function parseBatchRows(batch: Message<'replicationBatch'>, latest: Map<RecordKey, Row>): Row[] {
+  const deltas = new Map(batch.deltas?.map((delta) => [delta.rowIndex, delta]));
+  return batch.rows.map(([key, receivedBytes], at) => {
+    const delta = deltas.get(at);
     const row = {
       key,
-      upTo: batch[REPLICATION_BATCH_FIELD.upTo],
+      upTo: batch.upTo,
       receivedBytes,
       previousRow: latest.get(key),
-      isAtNeighbour,
-      sequence,
-      wholeRow,
+      isAtNeighbour: delta?.isAtNeighbour ?? false,
+      sequence: delta?.sequence ?? 0,
+      wholeRow: delta ? undefined : receivedBytes,
     };
     latest.set(key, row);
     return row;

@@ -18,11 +18,11 @@ it.each([
     [far, new Uint8Array(LARGE_BYTES)],
     [absent, Uint8Array.of(3)],
   ]);
-  const call = vi.fn().mockImplementation(async (_node, _id, _timeout, [, keys], _shape, [[, held]]) =>
+  const call = vi.fn().mockImplementation(async (_node, _id, _timeout, { keys, heldRows }) =>
     buildDeltaResponse(
       { hashes },
       keys,
-      held,
+      heldRows,
       [...rows].filter(([key]) => keys.includes(key)),
     ),
   );

@@ -1,7 +1,6 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type HeldRows } from '@meridian/core/protocol/extra-fields';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { HeldRows } from '@meridian/core/protocol/calls/rows';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { computeBlockSums, computeDeltaFromSums } from '@meridian/core/replication/block-sums';
 import { applyDelta } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../ports/transport.ts';
@@ -36,11 +35,9 @@ export async function fetchDifferences(
     keys.flatMap((key, at) => (localRows[at] || stream !== null ? [[key, localRows[at] ?? NO_ROW] as const] : [])),
   );
   if (bases.size === 0) return [];
-  const localChecksums: HeldRows = [stream, [...bases.values()].map(computeBlockSums)];
+  const heldRows = { stream, sums: [...bases.values()].map(computeBlockSums) };
   const timeout = { timeoutMs: STREAM_STALL_MS + (peers.get(node)?.rttMs ?? 0) };
-  const deltas = await calls.call(node, 'stream', timeout, [FETCH, [...bases.keys()]], fetchResult, [
-    [EXTRA.heldRows, localChecksums],
-  ]);
+  const deltas = await calls.call(node, 'stream', timeout, { kind: 'fetch', keys: [...bases.keys()], heldRows });
   return deltas.flatMap(([key, delta]) => {
     const row = applyDelta(bases.get(key) ?? NO_ROW, delta, hashes.bytes, MESSAGE_BYTES_MAX);
     return row ? [[key, row] as const] : [];
@@ -54,7 +51,7 @@ export async function fetchDifferences(
 export function buildDeltaResponse(
   { hashes }: Pick<NodeContext, 'hashes'>,
   keys: readonly RecordKey[],
-  [stream, sums]: HeldRows,
+  { stream, sums }: HeldRows,
   rows: WireRows,
 ): WireRows {
   const sumsByKey = new Map(keys.map((key, at) => [key, sums[at]]));

@@ -1,7 +1,6 @@
 import { type NodeName, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { definitionKey, namespaceNameOf } from '@meridian/core/cluster/definitions/namespace-definition';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { CallFailed } from '../cluster/calls.ts';
 import { STREAM_STALL_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -54,7 +53,7 @@ async function fetchRecords(
   // The first timeout is the time after which a silent stream counts as stalled. 'catalog' labels the call in the logs.
   for (let timeoutMs = STREAM_STALL_MS; ; timeoutMs *= 2) {
     try {
-      return await calls.call(node, 'catalog', timeoutMs, [FETCH, keys], fetchResult);
+      return await calls.call(node, 'catalog', timeoutMs, { kind: 'fetch', keys });
     } catch (error) {
       const isPeerAvailable = isFollowed() && peers.get(node)?.isUp;
       if (!(error instanceof CallFailed) || !isPeerAvailable || timeoutMs >= FETCH_TIMEOUT_MS_MAX) throw error;

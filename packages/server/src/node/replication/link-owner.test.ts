@@ -18,7 +18,7 @@ function sharing({ live = NODES, isBootstrapped = true, isUp = true, sequence = 
       peers: {
         nodesSharingOwnStore: () =>
           NODES.filter((other) => other !== node).map((other) => ({ node: other, isServing: true })),
-        nodesOf: () => [{ troubledLinks: NODES.map((to) => [to, fullSeconds] as const) }],
+        nodesOf: () => [{ troubledLinks: NODES.map((to) => ({ to, fullForSeconds: fullSeconds })) }],
         isLive: (peer) => live.includes(peer.node),
         bestNodeOfStore: () => ({ isUp, sequence, storeId: 'eu.a' }),
       },

@@ -103,7 +103,10 @@ export class LinkOwner {
     const isLinkFull = peers
       .nodesOf(origin)
       .flatMap(({ troubledLinks }) => troubledLinks)
-      .some(([to, seconds]) => seconds * 1_000 + REPORT_LAG_MS >= stalledMs && serving.some(({ node }) => node === to));
+      .some(
+        ({ to, fullForSeconds }) =>
+          fullForSeconds * 1_000 + REPORT_LAG_MS >= stalledMs && serving.some(({ node }) => node === to),
+      );
     return !isLinkFull || stalledMs > FULL_LINK_STALL_MS;
   }
 }

@@ -1,5 +1,5 @@
 import type { Sequence, StoreId } from '@meridian/core/base/ids';
-import { REPLICATION_BATCH, type ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
 import { describe, expect, it } from 'vitest';
 import { mergeChanges } from './merge-changes.ts';
@@ -21,16 +21,16 @@ function positionsAfter(
   [from, upTo]: readonly [number, number],
   isBootstrapped: boolean,
 ) {
-  const batch: ReplicationBatch = [
-    REPLICATION_BATCH,
-    ORIGIN,
-    FOLLOWER,
-    from as Sequence,
-    upTo as Sequence,
-    true,
-    [],
-    1,
-  ];
+  const batch: Message<'replicationBatch'> = {
+    kind: 'replicationBatch',
+    origin: ORIGIN,
+    follower: FOLLOWER,
+    from: from as Sequence,
+    upTo: upTo as Sequence,
+    isWhole: true,
+    rows: [],
+    stream: 1,
+  };
   const view = {
     store: FOLLOWER,
     nextSequence: 1 as Sequence,

@@ -1,7 +1,7 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
 import type { MarkIfKnownChosen } from '@meridian/core/consensus/paxos/merge-register';
-import type { ReplicationBatch } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Decompress } from '@meridian/core/record/values/compressed-value';
 import {
@@ -78,7 +78,7 @@ export interface MergedBatches {
  */
 export function mergeChanges(
   view: UpdateView,
-  batches: readonly ReplicationBatch[],
+  batches: readonly Message<'replicationBatch'>[],
   receiver: Receiver,
 ): UpdateDecision<MergedBatches> {
   const { origin, stream, wallMs, addChosen, isBootstrapEnding } = receiver;
@@ -91,8 +91,8 @@ export function mergeChanges(
   const rowsToMerge: RowToMerge[] = [];
   const viewIndexes: number[] = [];
   let firstViewIndex = 0;
-  for (const [, _origin, _follower, from, upTo, isWhole, rows] of batches) {
-    const batch = { from, upTo, isWhole };
+  for (const batch of batches) {
+    const { from, upTo, rows } = batch;
     // A normal stream may be left over from before the bootstrap began. It would move the position past unsent rows.
     if (isBootstrap && !stream.isBootstrap) break;
     // A store that has only now appeared may supply deleted keys, after the bootstrap's last step has looked for them.

@@ -1,6 +1,4 @@
 import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
-import { MERGE } from '@meridian/core/protocol/calls';
-import { EXTRA } from '@meridian/core/protocol/extra-fields';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling } from '@meridian/core/record/entries/record.testing';
 import { expect, it } from 'vitest';
@@ -20,12 +18,13 @@ it('a stream that stands for a tick is overtaken once, by rows that its follower
       stub({
         store,
         clock,
-        calls: { call: async (_node, _id, _timeout, call, _result, extras) => sent.push(extras ?? call) },
+        calls: { call: async (_node, _id, _timeout, call) => sent.push(call) },
       }),
       'eu-1' as NodeName,
       ({ key }) => key !== storedKey('private'),
     );
-    const [small, large] = [[MERGE, [[storedKey('small'), rowOf(1)]]], [[EXTRA.changedKeys, [storedKey('large')]]]];
+    const small = { kind: 'merge', rows: [[storedKey('small'), rowOf(1)]] };
+    const large = { kind: 'merge', rows: [], changedKeys: [storedKey('large')] };
     for (const expected of [[], [small, large], []]) {
       overtaker.onTick(NO_SEQUENCE);
       await time.sleep(500);

@@ -1,8 +1,8 @@
 import { NO_SEQUENCE, type NodeName, type RecordKey, type Sequence } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
-import { CHANGED_KEYS_MAX, EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
-import { bytesOfRows, type WireRows } from '@meridian/core/protocol/message-fields';
+import type { Call } from '@meridian/core/protocol/calls';
+import { CHANGED_KEYS_MAX } from '@meridian/core/protocol/calls/rows';
+import { bytesOfRows, type WireRows } from '@meridian/core/protocol/fields';
 import type { StoreCommit, StoredRow } from '../../ports/store.ts';
 import { LARGE_BYTES, STREAM_STALL_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
@@ -66,13 +66,12 @@ export class Overtaker {
   async #sendRound(): Promise<void> {
     const { calls } = this.#context;
     const { small, large } = await this.#readRound();
-    // A MERGE call makes the follower merge the rows. 'ahead' labels it in the logs. Its timeout is the time after
+    // A `merge` call makes the follower merge the rows. 'ahead' labels it in the logs. Its timeout is the time after
     // which a silent stream counts as stalled.
-    const send = (rows: WireRows, extras?: Extras) =>
-      calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, rows], mergeResult, extras);
+    const send = (call: Call<'merge'>) => calls.call(this.#node, 'ahead', { timeoutMs: STREAM_STALL_MS }, call);
     await Promise.allSettled([
-      small.length > 0 && send(small),
-      large.length > 0 && send([], [[EXTRA.changedKeys, large]]),
+      small.length > 0 && send({ kind: 'merge', rows: small }),
+      large.length > 0 && send({ kind: 'merge', rows: [], changedKeys: large }),
     ]);
   }
 

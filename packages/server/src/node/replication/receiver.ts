@@ -17,17 +17,8 @@ import {
   storeNameOf,
 } from '@meridian/core/base/ids';
 import { placementsOf } from '@meridian/core/cluster/placement/namespace';
-import { EXTRA, withExtras } from '@meridian/core/protocol/extra-fields';
-import { bytesOfRows } from '@meridian/core/protocol/message-fields';
-import {
-  APPLIED,
-  FOLLOW,
-  type Follow,
-  REPLICATION_BATCH_FIELD,
-  type ReplicationBatch,
-  rowsOf,
-  UNFOLLOW,
-} from '@meridian/core/protocol/messages';
+import { bytesOfRows } from '@meridian/core/protocol/fields';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { START_POSITION } from '@meridian/core/replication/change-stream';
 import { inheritedClaims } from '@meridian/core/replication/inherited-claims';
@@ -44,7 +35,7 @@ import {
 import type { NodeContext } from '../store/context.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { ClaimDeferral } from './claim-deferral.ts';
-import { type ExpandDependencies, hasDeltas, RowExpander } from './expand-rows.ts';
+import { type ExpandDependencies, RowExpander } from './expand-rows.ts';
 import { learnNamespaces } from './learn-namespaces.ts';
 import type { LinkOwner } from './link-owner.ts';
 import { type MergedBatches, mergeChanges } from './merge-changes.ts';
@@ -56,7 +47,7 @@ type Dependencies = Pick<NodeContext, 'log' | 'metrics' | 'valueCompressor' | 'p
 interface Origin {
   readonly node: NodeName;
   readonly storeId: StoreId;
-  inbox: ReplicationBatch[];
+  inbox: Message<'replicationBatch'>[];
   inboxBytes: number;
   isMerging: boolean;
   /**
@@ -182,7 +173,8 @@ export class StreamReceiver {
     const origin = this.#origins.get(node);
     if (!origin) return;
     this.#origins.delete(node);
-    this.#context.links.send(node, [UNFOLLOW, origin.storeId, this.#context.store.id, origin.stream]);
+    const { links, store } = this.#context;
+    links.send(node, { kind: 'unfollow', origin: origin.storeId, follower: store.id, stream: origin.stream });
   }
 
   /**
@@ -236,10 +228,16 @@ export class StreamReceiver {
     origin.mergedTo = from;
     origin.isBootstrap = isBootstrap;
     const send = () => {
-      const follow: Follow = [FOLLOW, storeId, store.id, from, applied, isBootstrap, stream];
-      // The epoch is the number of the layout's current phase. It is 0 if the layout was never changed online.
-      const { epoch } = catalog.layout;
-      this.#context.links.send(node, epoch === 0 ? follow : withExtras(follow, [[EXTRA.epoch, epoch]]));
+      this.#context.links.send(node, {
+        kind: 'follow',
+        origin: storeId,
+        follower: store.id,
+        cursor: from,
+        claim: applied,
+        isBootstrap,
+        stream,
+        epoch: catalog.layout.epoch,
+      });
     };
     const isSourceBootstrapped = peers.get(node)?.isBootstrapped ?? false;
     const recorded =
@@ -314,25 +312,24 @@ export class StreamReceiver {
     }
   }
 
-  onChanges(node: NodeName, changes: ReplicationBatch): void {
-    const [, originId, followerId] = changes;
-    const stream = changes[REPLICATION_BATCH_FIELD.stream];
+  onChanges(node: NodeName, changes: Message<'replicationBatch'>): void {
+    const { origin: originId, follower: followerId, stream } = changes;
     const origin = this.#origins.get(node);
-    // The node has missed the `UNFOLLOW` message, so send it again.
-    if (!origin) this.#context.links.send(node, [UNFOLLOW, originId, followerId, stream]);
+    // The node has missed the `unfollow` message, so send it again.
+    if (!origin) this.#context.links.send(node, { kind: 'unfollow', origin: originId, follower: followerId, stream });
     if (!origin || originId !== origin.storeId || followerId !== this.#context.store.id || stream !== origin.stream)
       return;
     // An origin never exceeds its flow-control window, so an inbox this large holds duplicates. Dropping a batch is
     // safe, because the stream can be requested again.
     if (origin.inboxBytes > 2 * this.#collaborators.limits.windowBytesMax) return;
     if (!origin.isMerging && this.#deferral.tryDefer(changes, origin.mergedTo)) {
-      origin.mergedTo = changes[REPLICATION_BATCH_FIELD.upTo];
+      origin.mergedTo = changes.upTo;
       origin.lastProgressAtMs = this.#context.clock.monotonicMs();
       this.#collaborators.onProgress(origin.storeId);
       return;
     }
     origin.inbox.push(changes);
-    origin.inboxBytes += bytesOfRows(rowsOf(changes));
+    origin.inboxBytes += bytesOfRows(changes.rows);
     if (!origin.isMerging) this.#startMerging(origin);
   }
 
@@ -369,15 +366,15 @@ export class StreamReceiver {
   async #mergeInbox(origin: Origin): Promise<void> {
     while (origin.inbox.length > 0 && this.#isFollowed(origin)) {
       const count = batchesInCommit(origin.inbox, this.#collaborators.limits.batchRowsMax);
-      if (origin.inbox.some((batch, at) => at < count && hasDeltas(batch))) {
+      if (origin.inbox.some((batch, at) => at < count && batch.deltas)) {
         await this.#expandInbox(origin);
         continue;
       }
       // Read these fields before the first await, during which the stream may be requested again.
       const { stream, mergedTo, isBootstrap } = origin;
       const batches = origin.inbox.splice(0, count);
-      for (const batch of batches) origin.inboxBytes -= bytesOfRows(rowsOf(batch));
-      const rows = batches.flatMap((batch) => rowsOf(batch).map(([key, bytes]): RowToMerge => ({ key, bytes })));
+      for (const batch of batches) origin.inboxBytes -= bytesOfRows(batch.rows);
+      const rows = batches.flatMap((batch) => batch.rows.map(([key, bytes]): RowToMerge => ({ key, bytes })));
       this.#context.localStore.recentValues.onReceivedRows(rows);
       await learnNamespaces(this.#context, origin.node, rows, () => this.#isFollowed(origin));
       const merged = await this.#context.localStore.update(
@@ -425,7 +422,7 @@ export class StreamReceiver {
       return;
     }
     origin.inbox = [...expandedBatches, ...origin.inbox.slice(receivedBatches.length)];
-    origin.inboxBytes = origin.inbox.reduce((sum, batch) => sum + bytesOfRows(rowsOf(batch)), 0);
+    origin.inboxBytes = origin.inbox.reduce((sum, batch) => sum + bytesOfRows(batch.rows), 0);
   }
 
   /**
@@ -457,13 +454,13 @@ export class StreamReceiver {
     origin.lastProgressAtMs = this.#context.clock.monotonicMs();
     this.#rowsMerged += rows;
     // Acknowledge the batches: how far this stream has been merged, and this store's claim.
-    this.#context.links.send(origin.node, [
-      APPLIED,
-      origin.storeId,
-      this.#context.store.id,
-      mergedTo,
-      position.applied,
-    ]);
+    this.#context.links.send(origin.node, {
+      kind: 'applied',
+      origin: origin.storeId,
+      follower: this.#context.store.id,
+      cursor: mergedTo,
+      claim: position.applied,
+    });
     this.#collaborators.onProgress(origin.storeId);
     if (missingOwnSequence !== undefined) this.#collaborators.onOwnWriteMissing(missingOwnSequence);
   }
@@ -479,11 +476,12 @@ function resumePointOfFullStream({ isBootstrap, mergedTo }: Origin): Sequence {
 }
 
 /** How many batches from the front of the inbox fit into one commit. It is at least one. */
-function batchesInCommit(inbox: readonly ReplicationBatch[], rowsMax: number): number {
+function batchesInCommit(inbox: readonly Message<'replicationBatch'>[], rowsMax: number): number {
   let rows = 0;
   let count = 0;
-  while (count < inbox.length && (count === 0 || rows + rowsOf(inbox[count] as ReplicationBatch).length <= rowsMax)) {
-    rows += rowsOf(inbox[count] as ReplicationBatch).length;
+  for (const batch of inbox) {
+    rows += batch.rows.length;
+    if (count > 0 && rows > rowsMax) break;
     count += 1;
   }
   return count;

@@ -2,7 +2,6 @@
 // receiving node requests the stream, and is then said to *follow* the sending store, the *origin*.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import { APPLIED, COMMITTED, FOLLOW, REPLICATION_BATCH, UNFOLLOW } from '@meridian/core/protocol/messages';
 import type { Random } from '../../ports/random.ts';
 import type { MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -57,9 +56,7 @@ export interface Replication {
   readonly linkOwner: LinkOwner;
   /** Lets a write wait until other replicas have acknowledged it in their streams. */
   readonly awaitedClaims: AwaitedClaims;
-  readonly messages: MessageHandlers<
-    typeof FOLLOW | typeof UNFOLLOW | typeof REPLICATION_BATCH | typeof APPLIED | typeof COMMITTED
-  >;
+  readonly messages: MessageHandlers<'follow' | 'unfollow' | 'replicationBatch' | 'applied' | 'committed'>;
 }
 
 /** Builds the replication streams, and the check of this store's id that they depend on. */
@@ -99,13 +96,13 @@ export function buildReplication(context: Dependencies, collaborators: Collabora
     linkOwner,
     awaitedClaims,
     messages: {
-      [FOLLOW]: (message, peer) => sender.onFollow(peer.node, peer.storeName, message),
-      [UNFOLLOW]: (message, peer) => sender.onUnfollow(peer.node, message),
-      [REPLICATION_BATCH]: (message, peer) => receiver.onChanges(peer.node, message),
+      follow: (message, peer) => sender.onFollow(peer.node, peer.storeName, message),
+      unfollow: (message, peer) => sender.onUnfollow(peer.node, message),
+      replicationBatch: (message, peer) => receiver.onChanges(peer.node, message),
       // A follower acknowledges that batches are on its disk.
-      [APPLIED]: (message, peer) => sender.onApplied(peer.node, message),
+      applied: (message, peer) => sender.onApplied(peer.node, message),
       // Not part of a stream: another node that shares this store's database reports one of its commits.
-      [COMMITTED]: (message, peer) => {
+      committed: (message, peer) => {
         if (peers.sharesStore(peer)) onCommitted(context, message);
       },
     },

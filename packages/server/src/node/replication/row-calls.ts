@@ -1,11 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import { flag } from '@meridian/core/base/shape';
-import { FETCH, LATEST, MERGE } from '@meridian/core/protocol/calls';
-import { changedKeys, EXTRA, heldRows, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { vector, type WireRows } from '@meridian/core/protocol/message-fields';
-import type { Request } from '@meridian/core/protocol/messages';
-import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
+import type { NodeName } from '@meridian/core/base/ids';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { descends, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import { isReadable } from '@meridian/core/replication/stored-record';
@@ -22,37 +18,36 @@ type Dependencies = Pick<
 >;
 
 /**
- * Handles the calls by which peers push (`MERGE`) and fetch (`FETCH`) single rows outside the replication streams. With
- * `LATEST`, a node that shares this store asks for the latest database transaction that this node knows.
+ * Handles the calls by which peers push (`merge`) and fetch (`fetch`) single rows outside the replication streams. With
+ * `latest`, a node that shares this store asks for the latest database transaction that this node knows.
  *
  * A large row can travel as a *delta*, as in rsync (`fetch-differences.ts`). The node that wants the row sends a
- * `FETCH` with checksums of its own version of the row, and the response has only the bytes that differ.
+ * `fetch` with checksums of its own version of the row, and the response has only the bytes that differ.
  */
 export function createRowCallHandlers(
   context: Dependencies,
   sender: Pick<StreamSender, 'onFetched'>,
   handover: Pick<Handover, 'onAnnounced'>,
-): CallHandlers<typeof MERGE | typeof FETCH | typeof LATEST> {
+): CallHandlers<'merge' | 'fetch' | 'latest'> {
   return {
     // For large rows the peer sends only the keys (`changedKeys`), and this node fetches the deltas from the peer.
     // That fetch belongs to no replication stream, so its stream number is `null`.
-    [MERGE]: ([, rows], from, request) => {
-      const changed = readExtraField(request, EXTRA.changedKeys, changedKeys);
-      if (!changed) return merge(context, rows);
-      return fetchDifferences(context, from, changed, null).then((fetched) => merge(context, fetched));
-    },
+    merge: ({ rows, changedKeys }, from) =>
+      changedKeys
+        ? fetchDifferences(context, from, changedKeys, null).then((fetched) => merge(context, fetched))
+        : merge(context, rows),
     // `isDeciding` announces that the peer is about to commit a read-modify-write of these keys. This node may be
     // running one too, and if both incremented the same 5, both would return 6. So `handover` first finishes the
     // commits that this node has started, which the peer then sees in the rows, and restarts its competing updates.
-    [FETCH]: ([, keys], from, request) =>
-      readExtraField(request, EXTRA.isDeciding, flag)
-        ? handover.onAnnounced(from, keys).then(() => read(context, sender, from, request, keys))
-        : read(context, sender, from, request, keys),
-    [LATEST]: (_call, from, request) => handleLatestTransactionCall(context, from, request),
+    fetch: (call, from) =>
+      call.isDeciding
+        ? handover.onAnnounced(from, call.keys).then(() => read(context, sender, from, call))
+        : read(context, sender, from, call),
+    latest: (call, from) => handleLatestTransactionCall(context, from, call),
   };
 }
 
-async function merge({ catalog, localStore, store }: Dependencies, rows: WireRows): Promise<readonly unknown[]> {
+async function merge({ catalog, localStore, store }: Dependencies, rows: WireRows): Promise<Result<'merge'>> {
   // Some rows may belong to the catalog, such as a namespace's definition. Apply them in memory first, because this
   // node must stop using the old definitions even if its disk is full and the merge fails.
   catalog.learnRows(rows);
@@ -63,33 +58,29 @@ async function merge({ catalog, localStore, store }: Dependencies, rows: WireRow
       'This node holds no replica of one of the keys, or does not know its namespace yet. Try again in a moment.',
     );
   const { changed } = await localStore.merge(replicatedRows.map(([key, bytes]) => ({ key, bytes })));
-  // The response: this store's id, how many rows changed, and how many of those had a conflict.
-  return [store.id, changed.length, changed.filter(({ isConflict }) => isConflict).length];
+  const conflicts = changed.filter(({ isConflict }) => isConflict).length;
+  return { storeId: store.id, changed: changed.length, conflicts };
 }
 
 async function read(
   context: Dependencies,
   sender: Pick<StreamSender, 'onFetched'>,
   from: NodeName,
-  request: Request,
-  keys: readonly RecordKey[],
+  { keys, knownWrites, heldRows }: Call<'fetch'>,
 ): Promise<WireRows> {
   const localRecords = await context.localStore.readAllBytes(keys);
-  const sentClaims = readExtraField(request, EXTRA.knownWrites, vector);
-  const claims = sentClaims && vectorFromWire(sentClaims);
   const rows = keys.flatMap((key, at) => {
     const bytes = localRecords[at];
-    if (bytes && claims && isCoveredOrCorrupt(bytes, claims)) return [];
+    if (bytes && knownWrites && isCoveredOrCorrupt(bytes, knownWrites)) return [];
     // Omit a corrupt record, because the caller would fail to decode it.
     return bytes && isReadable(bytes) ? [[key, bytes] as const] : [];
   });
   // A caller that wants deltas has sent the checksums of its own rows.
-  const callerChecksums = readExtraField(request, EXTRA.heldRows, heldRows);
-  if (!callerChecksums) return rows;
+  if (!heldRows) return rows;
   // The caller may be fetching for a replication stream from this store, whose number it then sends. Tell that stream
   // that the caller now has these rows, so that it can send later versions as deltas against them.
-  sender.onFetched(from, callerChecksums[heldRows.field.stream], rows);
-  return buildDeltaResponse(context, keys, callerChecksums, rows);
+  sender.onFetched(from, heldRows.stream, rows);
+  return buildDeltaResponse(context, keys, heldRows, rows);
 }
 
 function isCoveredOrCorrupt(bytes: Uint8Array, claims: VersionVector): boolean {

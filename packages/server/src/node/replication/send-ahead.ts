@@ -1,6 +1,5 @@
 import { type NamespaceId, type NodeName, namespaceIdOf } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
 import type { StoredRow } from '../../ports/store.ts';
 import { STREAM_STALL_MS } from '../runtime/limits.ts';
 import type { NodeContext } from '../store/context.ts';
@@ -53,7 +52,9 @@ export class SendAhead {
       unsentCount -= namespaceRows.length;
       const entries = namespaceRows.map(({ key, record }) => [key, record] as const);
       // 'ahead' is the request id for the logs. The call times out after as long as a stalled stream does.
-      calls.call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, [MERGE, entries], mergeResult).catch(() => undefined);
+      calls
+        .call(node, 'ahead', { timeoutMs: STREAM_STALL_MS }, { kind: 'merge', rows: entries })
+        .catch(() => undefined);
     }
     return unsentCount === 0;
   }

@@ -1,13 +1,6 @@
 import type { NodeName, RecordKey, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
 import { statusWith } from '@meridian/core/cluster/node-status.testing';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  FOLLOW,
-  type Message,
-  REPLICATION_BATCH,
-  type ReplicationBatch,
-  UNFOLLOW,
-} from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { describe, expect, it, vi } from 'vitest';
 import { ProcessClock, VirtualTime } from '../../../../../test/simulation/ports/virtual-time.ts';
@@ -45,13 +38,13 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
       return { rows: page, isComplete, upTo };
     },
   };
-  const batches: ReplicationBatch[] = [];
+  const batches: Message<'replicationBatch'>[] = [];
   const links = {
     limits: LINK_LIMITS,
     isUp: () => true,
     queuedBytes: () => 0,
     sendTracked: (_to: NodeName, message: Message): object | undefined => {
-      if (message[KIND] === REPLICATION_BATCH) batches.push(message);
+      if (message.kind === 'replicationBatch') batches.push(message);
       return { cancel: () => false };
     },
   };
@@ -85,7 +78,15 @@ function shipping(heard: number, rows: readonly StoredRow[]) {
     return time.run(() => isOver);
   };
   const follow = (): void =>
-    sender.onFollow(US, 'us-1' as StoreName, [FOLLOW, ORIGIN, FOLLOWER, 0 as Sequence, 0 as Sequence, false, 1]);
+    sender.onFollow(US, 'us-1' as StoreName, {
+      kind: 'follow',
+      origin: ORIGIN,
+      follower: FOLLOWER,
+      cursor: 0 as Sequence,
+      claim: 0 as Sequence,
+      isBootstrap: false,
+      stream: 1,
+    });
   return { store, links, catalog, peers, sender, batches, run, follow };
 }
 
@@ -99,7 +100,7 @@ describe('sending from a store that other nodes write to', () => {
     await run(1);
     sender.onTick();
     await run(1);
-    const told = batches.map(([, , , from, upTo, isWhole]) => [from, upTo, isWhole]);
+    const told = batches.map(({ from, upTo, isWhole }) => [from, upTo, isWhole]);
     expect(told.filter(([, upTo, isWhole]) => isWhole && (upTo as number) < 5)).toEqual([]);
     expect(told.at(-1)).toEqual([3, 5, true]);
   });
@@ -114,7 +115,7 @@ describe('sending from a store that other nodes write to', () => {
     await run(1);
     store.sequence = 4 as Sequence;
     sender.onCommit({ from: 3 as Sequence, upTo: 4 as Sequence, rows: [row(4)], listsAllRows: true });
-    expect(batches.filter(([, , , , , isWhole]) => isWhole)).toEqual([]);
+    expect(batches.filter(({ isWhole }) => isWhole)).toEqual([]);
   });
 
   it('sends it at once to those', async () => {
@@ -123,7 +124,7 @@ describe('sending from a store that other nodes write to', () => {
     await run(5);
     store.sequence = 6 as Sequence;
     sender.onCommit({ from: 5 as Sequence, upTo: 6 as Sequence, rows: [row(6)], listsAllRows: true });
-    const [, , , from, upTo, isWhole, rows] = batches.at(-1) as ReplicationBatch;
+    const { from, upTo, isWhole, rows } = batches.at(-1) as Message<'replicationBatch'>;
     expect([from, upTo, isWhole, rows.length]).toEqual([5, 6, true, 1]);
   });
 
@@ -149,7 +150,7 @@ describe('sending from a store that other nodes write to', () => {
       sender.onTick();
       await run(1);
     }
-    expect(batches.flatMap(([, , , , , , sent]) => sent.map(([key]) => key))).toEqual(rows.map(({ key }) => key));
+    expect(batches.flatMap(({ rows: sent }) => sent.map(([key]) => key))).toEqual(rows.map(({ key }) => key));
   });
 });
 
@@ -175,7 +176,7 @@ describe('sending over a full transport', () => {
     links.sendTracked = transfer;
     sender.onTick();
     await run(100);
-    expect(batches.map(([, , , from, upTo, isWhole]) => [from, upTo, isWhole])).toEqual([
+    expect(batches.map(({ from, upTo, isWhole }) => [from, upTo, isWhole])).toEqual([
       [0, 2, false],
       [2, 4, false],
       [4, 5, true],
@@ -192,12 +193,12 @@ describe('a follower that ends a stream', () => {
     const { store, sender, batches, run, follow } = shipping(1, rows);
     follow();
     await run(100);
-    sender.onUnfollow(US, [UNFOLLOW, ORIGIN, FOLLOWER, stream]);
+    sender.onUnfollow(US, { kind: 'unfollow', origin: ORIGIN, follower: FOLLOWER, stream });
     rows.push(row(2));
     store.sequence = 2 as Sequence;
     sender.onCommit({ from: 1 as Sequence, upTo: 2 as Sequence, rows: [row(2)], listsAllRows: true });
     await run(1_000);
-    expect(batches.map(([, , , , upTo]) => upTo).at(-1)).toBe(sentUpTo);
+    expect(batches.map(({ upTo }) => upTo).at(-1)).toBe(sentUpTo);
   });
 });
 

@@ -1,7 +1,7 @@
 import type { RecordKey } from '@meridian/core/base/ids';
 import { isRegisterBytes } from '@meridian/core/consensus/codec/register-codec';
-import type { DeltaRows } from '@meridian/core/protocol/extra-fields';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
+import type { DeltaRow } from '@meridian/core/protocol/messages';
 import { computeDelta } from '@meridian/core/replication/delta';
 import { collectableFromMs } from '@meridian/core/replication/stored-record';
 import type { Peer } from '../cluster/peer.ts';
@@ -42,11 +42,14 @@ export class RowShortener {
   }
 
   /** Returns the rows to send, and which of them are deltas. Returns `undefined` if all rows must be sent in full. */
-  shorten(stream: Stream, fullRows: WireRows): { readonly rows: WireRows; readonly deltas: DeltaRows } | undefined {
+  shorten(
+    stream: Stream,
+    fullRows: WireRows,
+  ): { readonly rows: WireRows; readonly deltas: readonly DeltaRow[] } | undefined {
     const { links, peers, self, store } = this.#context;
     const peer = peers.get(stream.node);
     if (!peer || peer.region === self.region) return undefined;
-    const deltas: DeltaRows[number][] = [];
+    const deltas: DeltaRow[] = [];
     const rows = fullRows.map((entry, at) => {
       const [key, row] = entry;
       if (row.length < links.limits.deltaBytesMin) {
@@ -65,8 +68,7 @@ export class RowShortener {
       // A row's delta against itself is only a short reference, which the follower resolves with the gateway's row.
       const delta = directDelta ?? (this.#isAtNeighbour(peer, key) ? this.#deltaAgainst(row, row) : undefined);
       if (!delta) return entry;
-      // The row's index in the batch, whether its base is at the gateway, and this store's last write to the row.
-      deltas.push([at, !directDelta, decodeLastWriteSequence(row, store.id)]);
+      deltas.push({ rowIndex: at, isAtNeighbour: !directDelta, sequence: decodeLastWriteSequence(row, store.id) });
       return [key, delta] as const;
     });
     return deltas.length > 0 ? { rows, deltas } : undefined;

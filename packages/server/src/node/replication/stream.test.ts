@@ -1,15 +1,8 @@
 // @module-tag ci
 
-import type { StoreId } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  APPLIED,
-  FOLLOW,
-  type Message,
-  REPLICATION_BATCH,
-  REPLICATION_BATCH_FIELD,
-  REQUEST,
-} from '@meridian/core/protocol/messages';
+import { NO_SEQUENCE, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { Message } from '@meridian/core/protocol/messages';
+import { decodeIfKind, encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import type { Store } from '../../ports/store.ts';
 import {
@@ -29,6 +22,17 @@ const lagOf = (cluster: Parameters<Parameters<typeof onCluster>[1]>[0], from: st
     .metrics()
     .peers.find(({ node }) => node === to)?.lagMs;
 
+const fullStreamRequest = (origin: string, follower: string, stream: number) =>
+  encodeMessage({
+    kind: 'follow',
+    origin: origin as StoreId,
+    follower: follower as StoreId,
+    cursor: NO_SEQUENCE,
+    claim: NO_SEQUENCE,
+    isBootstrap: true,
+    stream,
+  });
+
 /** Each batch with rows keeps the link this way busy for so long, and all that is sent after it waits. Gives how many there were. */
 function slowDown(cluster: TestCluster, from: string, to: string, batchMs: number): () => number {
   const { network } = cluster.simulated;
@@ -37,7 +41,7 @@ function slowDown(cluster: TestCluster, from: string, to: string, batchMs: numbe
   let batches = 0;
   network.send = (sender, receiver, message) => {
     if (sender !== from || receiver !== to) return send(sender, receiver, message);
-    const isBatch = message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.rows].length > 0;
+    const isBatch = Boolean(decodeIfKind('replicationBatch', message)?.rows.length);
     if (isBatch) batches += 1;
     isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + (isBatch ? batchMs : 0);
     cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(sender, receiver, message));
@@ -62,7 +66,7 @@ describe('replication', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       let count = 0;
       cluster.passes = (_from, to, message) =>
-        !(to === 'eu-1' && message[KIND] === REPLICATION_BATCH && ++count % 3 !== 1);
+        !(to === 'eu-1' && message.kind === 'replicationBatch' && ++count % 3 !== 1);
       for (const key of keys.slice(0, 10)) await cluster.put('us-1', key, 'value');
       cluster.passes = () => true;
       cluster.simulated.network.weather = { loss: 0, duplication: 1, reordering: 0, jitterMs: 1 };
@@ -126,7 +130,7 @@ describe('replication', () => {
 
   it('shows no lag after it is over, even if the last acknowledgement was lost', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, _to, message) => !(from === 'eu-1' && message[KIND] === APPLIED);
+      cluster.passes = (from, _to, message) => !(from === 'eu-1' && message.kind === 'applied');
       await cluster.put('us-1', 'key', 'value');
       await cluster.time.sleep(2_000);
       expect(lagOf(cluster, 'us-1', 'eu-1')).toBe(0);
@@ -161,7 +165,8 @@ describe('replication', () => {
 
   it('keeps no more than its window in memory for a follower that acknowledges nothing', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
-      cluster.passes = (from, _to, message) => !(from === 'eu-1' && (message[KIND] === APPLIED || message[KIND] > 3));
+      cluster.passes = (from, _to, message) =>
+        from !== 'eu-1' || ['hello', 'follow', 'replicationBatch'].includes(message.kind);
       for (const key of keys) await cluster.put('us-1', key, 'x'.repeat(500));
       expect(cluster.node('us-1').metrics().sender.inFlightBytes).toBeLessThan(3 * 3_000);
       cluster.passes = () => true;
@@ -197,8 +202,17 @@ describe('replication', () => {
       const origin = cluster.storeId('us-1') as StoreId;
       const before = store?.positions.get(origin);
       expect(before?.applied).toBeGreaterThan(0);
-      const late = [REPLICATION_BATCH, origin, store?.id, 0, 1_000, true, [], 7];
-      transport?.handler?.onMessage(cluster.member('us-1').name, late as never);
+      const late = encodeMessage({
+        kind: 'replicationBatch',
+        origin,
+        follower: store!.id,
+        from: NO_SEQUENCE,
+        upTo: 1_000 as Sequence,
+        isWhole: true,
+        rows: [],
+        stream: 7,
+      });
+      transport?.handler?.onMessage(cluster.member('us-1').name, late);
       await cluster.time.sleep(100);
       expect(store?.positions.get(origin)).toEqual(before);
     }));
@@ -210,12 +224,12 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.stream] === 9) sent += 1;
+        if (message.kind === 'replicationBatch' && message.stream === 9) sent += 1;
         return true;
       };
-      const follow = [FOLLOW, cluster.storeId('us-1'), cluster.storeId('eu-1'), 0, 0, true, 9];
+      const follow = fullStreamRequest(cluster.storeId('us-1'), cluster.storeId('eu-1'), 9);
       for (let times = 0; times < 2; times++) {
-        transport?.handler?.onMessage(cluster.member('eu-1').name, follow as never);
+        transport?.handler?.onMessage(cluster.member('eu-1').name, follow);
         await cluster.time.sleep(100);
       }
       expect(sent).toBe(1);
@@ -227,12 +241,11 @@ describe('replication', () => {
       const { transport } = cluster.member('us-1').process ?? {};
       let sent = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[KIND] === REPLICATION_BATCH && message[REPLICATION_BATCH_FIELD.follower].startsWith('other'))
-          sent += 1;
+        if (message.kind === 'replicationBatch' && message.follower.startsWith('other')) sent += 1;
         return true;
       };
-      const follow = [FOLLOW, cluster.storeId('us-1'), 'other-1.stranger', 0, 0, true, 1];
-      transport?.handler?.onMessage(cluster.member('eu-1').name, follow as never);
+      const follow = fullStreamRequest(cluster.storeId('us-1'), 'other-1.stranger', 1);
+      transport?.handler?.onMessage(cluster.member('eu-1').name, follow);
       await cluster.time.sleep(1_000);
       expect(sent).toBe(0);
     }));
@@ -285,9 +298,9 @@ describe('bootstrapping', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await crashOntoOlderDisk(cluster);
       // No view of us-1's index comes to its end at ap-1, and nobody compares with ap-1.
-      const isEnd = ([kind, , , , , isWhole]: Message): boolean => kind === REPLICATION_BATCH && isWhole === true;
-      const isComparing = (from: string, to: string, [kind]: Message): boolean =>
-        kind === REQUEST && (from === 'ap-1' || to === 'ap-1');
+      const isEnd = (message: Message): boolean => message.kind === 'replicationBatch' && message.isWhole;
+      const isComparing = (from: string, to: string, { kind }: Message): boolean =>
+        kind === 'request' && (from === 'ap-1' || to === 'ap-1');
       cluster.passes = (from, to, message) =>
         !(from === 'us-1' && to === 'ap-1' && isEnd(message)) && !isComparing(from, to, message);
       cluster.heal();

@@ -1,6 +1,3 @@
-import { WRITE } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { RESPONSE } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
@@ -11,7 +8,7 @@ import { EXACT, matching, onStrongCluster } from '../strong/registers/strong-clu
 function recordForwarded(cluster: TestCluster, passes: TestCluster['passes'] = () => true): string[] {
   const sentTo: string[] = [];
   cluster.passes = (from, to, message) => {
-    if (carries(message, WRITE)) sentTo.push(to);
+    if (carries(message, 'write')) sentTo.push(to);
     return passes(from, to, message);
   };
   return sentTo;
@@ -24,7 +21,7 @@ describe('an eventual write without a local replica', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('ap-1').service.namespaces.put('west', WEST, optionsOf());
       await cluster.settle();
-      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message[KIND] === RESPONSE));
+      const sentTo = recordForwarded(cluster, (_from, to, message) => !(to === 'ap-1' && message.kind === 'response'));
       expect(await codeOf(cluster.put('ap-1', 'key', 'value', { in: 'west', timeoutMs: 500 }))).toBe('OUTCOME_UNKNOWN');
       expect(sentTo).toHaveLength(1);
       await cluster.settle();

@@ -2,8 +2,7 @@
 
 import type { RecordKey } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
-import { READ, type ReadResult, readResult } from '@meridian/core/protocol/calls';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Result } from '@meridian/core/protocol/calls';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
 import { type Grade, SLOW } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
@@ -44,14 +43,13 @@ export function readFromPeer(
   key: RecordKey,
   token: SessionToken | null,
   request: RunningRequest,
-): Promise<ReadResult> {
+): Promise<Result<'read'>> {
   if (!token) return sharedCalls.reads.ask(peer, key, request);
   return calls.call(
     peer.node,
     request.requestId,
     request.deadline.leftMs,
-    [READ, key, vectorToWire(token)],
-    readResult,
+    { kind: 'read', key, session: token },
   );
 }
 

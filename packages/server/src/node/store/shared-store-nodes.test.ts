@@ -34,7 +34,10 @@ it.each([
       { isUp: false, connectedAtMs: -Infinity },
     ];
     let asked = 0;
-    const call = async () => (asked++ < failures ? Promise.reject(new CallFailed('lost', true)) : ['us.a', 4, 'last']);
+    const call = async () =>
+      asked++ < failures
+        ? Promise.reject(new CallFailed('lost', true))
+        : { id: 'us.a', version: 4, transaction: 'last' };
     shareCommits(
       stub({
         calls: { call },

@@ -8,9 +8,9 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { NO_SEQUENCE, type NodeName } from '@meridian/core/base/ids';
-import { LATEST, type LatestResult, latestResult } from '@meridian/core/protocol/calls';
-import { COMMITTED, type Committed, type Request } from '@meridian/core/protocol/messages';
-import type { CommitNotice, StoredRow, TransactionRef } from '../../ports/store.ts';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
+import type { CommitNotice, TransactionRef } from '../../ports/store.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
 import { followReportedTimeline, timelineFields } from './shared-timelines.ts';
@@ -54,15 +54,7 @@ async function fetchLatestTransaction(
   const { calls } = context;
   for (let attempts = 0; isUp && attempts < LATEST_CALL_ATTEMPTS_MAX; attempts++) {
     try {
-      const [id, version, transaction] = await calls.call(
-        node,
-        'latest',
-        LATEST_CALL_TIMEOUT_MS,
-        [LATEST],
-        latestResult,
-        timelineFields(context),
-      );
-      return { id, version, transaction };
+      return await calls.call(node, 'latest', LATEST_CALL_TIMEOUT_MS, { kind: 'latest', ...timelineFields(context) });
     } catch {
       // Retry a few times, then continue without this node's response, because a missing node must not keep the others from writing.
     }
@@ -77,40 +69,44 @@ async function fetchLatestTransaction(
 export async function handleLatestTransactionCall(
   context: Dependencies,
   from: NodeName,
-  request: Request,
-): Promise<LatestResult> {
-  followReportedTimeline(context, from, request);
+  call: Call<'latest'>,
+): Promise<TransactionRef> {
+  followReportedTimeline(context, from, call);
   const latest = context.store.shared?.latestTransaction;
   if (!latest)
     throw new MeridianError(
       'REPLICA_UNAVAILABLE',
       'A peer sent a request that is only for nodes with a shared database, but this node shares its store with no other node. Check that all nodes use the same cluster file.',
     );
-  return [latest.id, latest.version, latest.transaction];
+  return latest;
 }
 
 function sendCommit(context: Dependencies, { store, from, upTo, rows, changesState, transaction }: CommitNotice): void {
   const otherNodes = context.peers.nodesSharingOwnStore();
   if (otherNodes.length === 0) return;
-  const entries = rows?.map(({ key, sequence, record }) => [key, sequence, record] as const) ?? null;
   // `before` names the previous database transaction, by which the receiver detects a missed commit.
   const { version, name, before } = transaction;
-  const message: Committed = [COMMITTED, store, from, upTo, entries, changesState, version, name, before];
+  const message: Message<'committed'> = {
+    kind: 'committed',
+    storeId: store,
+    from,
+    upTo,
+    rows,
+    changesState,
+    version,
+    name,
+    nameBefore: before,
+  };
   for (const { node, isUp } of otherNodes) if (isUp) context.links.send(node, message);
 }
 
-/**
- * Handles a commit that another node of this store has sent. `from` and `upTo` delimit the commit's sequences.
- * `entries` has its rows, or is `null` if there were too many to send.
- * `changesState` is set if the commit also changed the store's replication positions, metadata entries or id.
- */
+/** Handles a commit that another node of this store has sent. */
 export function onCommitted(
   context: Dependencies,
-  [, store, from, upTo, entries, changesState, version, name, before]: Committed,
+  { storeId: store, from, upTo, rows, changesState, version, name, nameBefore: before }: Message<'committed'>,
 ): void {
   const { shared } = context.store;
   if (!shared) return;
-  const rows = entries?.map(([key, sequence, record]): StoredRow => ({ key, sequence, record }));
   shared.applyCommitNotice({ store, from, upTo, rows, changesState, transaction: { version, name, before } });
   if (!changesState) return;
   // Reload the store's state and wake waiting sessions. They may be waiting for claims, which can advance without any row changing.

@@ -1,13 +1,7 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import {
-  COMMITTED,
-  HELLO,
-  type Message,
-  REPLICATION_BATCH,
-  REPLICATION_BATCH_FIELD,
-} from '@meridian/core/protocol/messages';
+import { storeNameOf } from '@meridian/core/base/ids';
+import { decodeIfKind, encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it, vi } from 'vitest';
 import type { Process } from '../../../../../test/simulation/cluster/member.ts';
 import { SimulatedServer } from '../../../../../test/simulation/ports/simulated-database.ts';
@@ -30,7 +24,7 @@ const sent = (cluster: TestCluster, node: string): number => cluster.node(node).
 function followerOf(cluster: TestCluster, origin: string): () => string {
   let follower = '';
   cluster.passes = (from, to, message) => {
-    if (from === origin && message[KIND] === REPLICATION_BATCH && to.startsWith('eu')) follower = to;
+    if (from === origin && message.kind === 'replicationBatch' && to.startsWith('eu')) follower = to;
     return true;
   };
   return () => follower;
@@ -71,7 +65,7 @@ describe('two nodes on one store', () => {
     let last = 0;
     const write = async () => (await cluster.put('eu-2', `key-${++last}`, 'value')).head.receipt.region;
     const behindUntilMs = cluster.time.nowMs + 3_000;
-    cluster.passes = (_from, _to, [kind]) => kind !== REPLICATION_BATCH || cluster.time.nowMs > behindUntilMs;
+    cluster.passes = (_from, _to, { kind }) => kind !== 'replicationBatch' || cluster.time.nowMs > behindUntilMs;
     expect(await write()).not.toBe('eu');
     await recover();
     while ((await write()) !== 'eu');
@@ -127,12 +121,7 @@ describe('two nodes on one store', () => {
       const send = network.send.bind(network);
       let isFreeAtMs = 0;
       network.send = (from, to, message) => {
-        if (
-          from !== 'us-1' ||
-          message[KIND] !== REPLICATION_BATCH ||
-          message[REPLICATION_BATCH_FIELD.rows].length === 0
-        )
-          return send(from, to, message);
+        if (from !== 'us-1' || !decodeIfKind('replicationBatch', message)?.rows.length) return send(from, to, message);
         isFreeAtMs = Math.max(isFreeAtMs, cluster.time.nowMs) + 1_000;
         cluster.time.at(isFreeAtMs - cluster.time.nowMs, () => send(from, to, message));
         return true;
@@ -355,7 +344,7 @@ describe('two nodes on one store', () => {
       const former = cluster.storeId('eu-1');
       let unheard = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[KIND] !== COMMITTED) return true;
+        if (message.kind !== 'committed') return true;
         unheard += 1;
         return false;
       };
@@ -427,7 +416,7 @@ describe('two nodes on one store', () => {
         const links = { toFirst: false, fromAp: false, toSecond: Number.POSITIVE_INFINITY };
         let batches = 0;
         cluster.passes = (from, to, message) => {
-          if (message[KIND] !== REPLICATION_BATCH) return true;
+          if (message.kind !== 'replicationBatch') return true;
           if (from === 'us-1' && to === first) return links.toFirst;
           if (from === 'us-1' && to === second) return ++batches <= links.toSecond;
           return from === 'ap-1' && to === 'us-1' && links.fromAp;
@@ -459,8 +448,15 @@ describe('two nodes on one store', () => {
           await time.sleep(20);
           const { transport } = cluster.member(first).process ?? {};
           const { store } = cluster.member('us-1').process ?? {};
-          const greeting = [HELLO, 'us-1', store?.id, store?.sequence, true, []];
-          transport?.handler?.onMessage(cluster.member('us-1').name, greeting as unknown as Message);
+          const greeting = encodeMessage({
+            kind: 'hello',
+            storeName: storeNameOf(store!.id),
+            storeId: store!.id,
+            sequence: store!.sequence,
+            isBootstrapped: true,
+            claims: [],
+          });
+          transport?.handler?.onMessage(cluster.member('us-1').name, greeting);
           database(cluster).release(turn);
         }
         await time.sleep(300);
@@ -487,7 +483,7 @@ describe('a database that is away', () => {
       await cluster.settle();
       await cluster.put('eu-2', 'young', 'one');
       await cluster.time.sleep(100);
-      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message[KIND] === REPLICATION_BATCH);
+      cluster.passes = (_from, to, message) => !(to.startsWith('eu') && message.kind === 'replicationBatch');
       database(cluster).failOver();
       await cluster.time.sleep(5_000);
       expect(cluster.node('eu-1').metrics().isFilled).toBe(false);

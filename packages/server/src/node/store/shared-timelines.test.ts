@@ -1,6 +1,4 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import { withExtras } from '@meridian/core/protocol/extra-fields';
-import { PONG, type Pong } from '@meridian/core/protocol/messages';
 import { expect, it, vi } from 'vitest';
 import { manualClock, stub } from './context.testing.ts';
 import type { NodeContext } from './context.ts';
@@ -32,19 +30,15 @@ it.each([
 ])('a node has not used a promoted server, and %s', (_what, own, other, outcome) => {
   const { context, abandon, followTimeline } = node(own);
   for (const sender of [node({}), node(other)])
-    followReportedTimeline(context, 'us-2' as NodeName, withExtras<Pong>([PONG, 0], timelineFields(sender.context)));
+    followReportedTimeline(context, 'us-2' as NodeName, timelineFields(sender.context));
   abandonUnusedTimeline(context);
   expect({ returns: abandon.mock.calls.length, follows: followTimeline.mock.calls.length }).toEqual(outcome);
 });
 
 it('a node that has used its timeline follows a newer one, and never returns', () => {
   const { context, followTimeline } = node({ isUnused: false });
-  followReportedTimeline(context, 'us-2' as NodeName, [PONG, 0] as unknown as Pong);
-  followReportedTimeline(
-    context,
-    'us-2' as NodeName,
-    withExtras<Pong>([PONG, 0], timelineFields(node({ number: 3 }).context)),
-  );
+  followReportedTimeline(context, 'us-2' as NodeName, {});
+  followReportedTimeline(context, 'us-2' as NodeName, timelineFields(node({ number: 3 }).context));
   expect(followTimeline.mock.calls).toEqual([[{ system: 'a', number: 3, seenAtMs: 0 }]]);
   expect(() => abandonUnusedTimeline(stub({ peers: { nodesSharingOwnStore: () => [] }, store: {} }))).not.toThrow();
 });

@@ -8,45 +8,37 @@
 // first seen, by that server's clock.
 
 import type { NodeName } from '@meridian/core/base/ids';
-import {
-  announcedTimeline,
-  announcedUnusedTimeline,
-  EXTRA,
-  type Extras,
-  readExtraField,
-} from '@meridian/core/protocol/extra-fields';
-import type { Message } from '@meridian/core/protocol/messages';
+import type { PingReports } from '@meridian/core/protocol/ping';
 import type { Peer } from '../cluster/peer.ts';
 import type { NodeContext } from './context.ts';
 
 type Dependencies = Pick<NodeContext, 'clock' | 'peers' | 'store'>;
+type TimelineReport = Pick<PingReports, 'timeline' | 'unusedTimeline'>;
 
 /**
  * Returns the message fields that report this node's timeline, and its unused timeline if it has one.
  * A former primary may continue to serve reads after a failover, and a node that only reads would not notice. So each
  * node sends its timeline to the others before its first write on a connection, and in every ping.
  */
-export function timelineFields({ clock, store }: Dependencies): Extras {
+export function timelineFields({ clock, store }: Dependencies): TimelineReport {
   const { timeline, unusedTimeline: unused } = store.shared ?? {};
-  const fields: Extras = timeline ? [[EXTRA.timeline, [timeline.system, timeline.number, timeline.seenAtMs]]] : [];
-  if (!unused) return fields;
+  if (!unused) return { timeline };
   // Report when this process first connected to the database, and when it learned of the unused timeline. Both are sent
   // as ages, because nodes cannot compare their monotonic clocks.
   const nowMs = clock.monotonicMs();
-  const agesMs = [unused.connectedAtMs, unused.learnedAtMs].map((atMs) => Math.floor(nowMs - atMs));
-  return [...fields, [EXTRA.unusedTimeline, [unused.timeline.system, unused.timeline.number, ...agesMs]]];
+  const { system, number } = unused.timeline;
+  const [connectedMs, knownMs] = [Math.floor(nowMs - unused.connectedAtMs), Math.floor(nowMs - unused.learnedAtMs)];
+  return { timeline, unusedTimeline: { system, number, connectedMs, knownMs } };
 }
 
 /** Follows the timeline reported in a message. `from` must be another node of this store. */
-export function followReportedTimeline(context: Dependencies, from: NodeName, message: Message): void {
+export function followReportedTimeline(context: Dependencies, from: NodeName, { timeline, unusedTimeline }: TimelineReport): void {
   const peer = context.peers.get(from);
-  if (peer) peer.unusedTimeline = decodeUnusedTimeline(message, context.clock.monotonicMs());
-  const received = readExtraField(message, EXTRA.timeline, announcedTimeline);
+  if (peer) peer.unusedTimeline = onOwnClock(unusedTimeline, context.clock.monotonicMs());
   // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,
   // and would otherwise switch to the promoted server again.
-  if (!received || (peer && matchingUnusedReport(context, peer))) return;
-  const [system, number, seenAtMs] = received;
-  context.store.shared?.followTimeline({ system, number, seenAtMs });
+  if (!timeline || (peer && matchingUnusedReport(context, peer))) return;
+  context.store.shared?.followTimeline(timeline);
 }
 
 /**
@@ -70,11 +62,10 @@ export function abandonUnusedTimeline(context: Dependencies): void {
   if (reports.every(({ connectedAtMs }) => connectedAtMs < promotedAtMs)) ownReport.abandon();
 }
 
-function decodeUnusedTimeline(message: Message, nowMs: number): Peer['unusedTimeline'] {
-  const received = readExtraField(message, EXTRA.unusedTimeline, announcedUnusedTimeline);
+function onOwnClock(received: TimelineReport['unusedTimeline'], nowMs: number): Peer['unusedTimeline'] {
   if (!received) return undefined;
-  const [system, number, connectedAgoMs, learnedAgoMs] = received;
-  return { system, number, connectedAtMs: nowMs - connectedAgoMs, learnedAtMs: nowMs - learnedAgoMs };
+  const { system, number, connectedMs, knownMs } = received;
+  return { system, number, connectedAtMs: nowMs - connectedMs, learnedAtMs: nowMs - knownMs };
 }
 
 /** The peer's report of an unused timeline, if this node considers the same timeline unused. */

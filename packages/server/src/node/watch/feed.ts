@@ -9,7 +9,7 @@
 
 import { plainKeyOf, type RecordKey, type StoreId } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
-import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls';
+import { WATCH_SCOPES_MAX } from '@meridian/core/protocol/calls/rows';
 import {
   isRowAfterOffset,
   isSameOffset,

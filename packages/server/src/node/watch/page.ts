@@ -1,11 +1,7 @@
-// The request and result types for a *page*, and their wire encoding. A page is a batch of the changes that a store has
-// after a watcher's *offset* (its read position in that store).
+// The request and result types for a *page*: a batch of the changes that a store has after a watcher's *offset* (its
+// read position in that store).
 
 import type { NamespaceId, StoreId, StoreName } from '@meridian/core/base/ids';
-import { WATCH, type WatchCall, type WatchOffset, type WatchResult } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, readExtraField, unrelatedStores } from '@meridian/core/protocol/extra-fields';
-import type { Request } from '@meridian/core/protocol/messages';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { ResetReason } from '@meridian/core/replication/watch/checkpoint';
 import type { RowOffset, SourceOffset } from '@meridian/core/replication/watch/offset';
@@ -65,106 +61,4 @@ export function toWantedKeys(scopes: readonly WatchScope[]): WantedKeys {
   const index = new ScopeIndex<true>();
   for (const scope of scopes) index.add(scope, true);
   return { scopes, has: (key) => index.has(key) };
-}
-
-export function encodePageCall({ namespace, store, keys, from, waitMs }: PageRequest): WatchCall {
-  const scopes = keys.scopes.map(({ text, isPrefix }) => [text, isPrefix] as const);
-  return [WATCH, namespace, store, scopes, from && encodeOffset(from), waitMs];
-}
-
-/** Fields that are sent next to the call, and not in its tuple. */
-export function encodePageExtras({ unrelated }: PageRequest): Extras {
-  return unrelated?.length ? [[EXTRA.unrelatedStores, unrelated]] : [];
-}
-
-export function decodePageRequest(
-  [, namespace, store, scopes, from, waitMs]: WatchCall,
-  request: Request,
-): PageRequest {
-  const keys = toWantedKeys(scopes.map(([text, isPrefix]) => ({ text, isPrefix })));
-  const unrelated = readExtraField(request, EXTRA.unrelatedStores, unrelatedStores);
-  return { namespace, store, keys, from: from && decodeOffset(from), waitMs, unrelated };
-}
-
-export function encodePage({
-  reset,
-  rows,
-  to,
-  isComplete,
-  clockMs,
-  watermark,
-  epoch,
-  waitedMs,
-  stalenessMs,
-}: WatchPage): WatchResult {
-  const wireRows = rows.map(
-    ({ list, key, sequence, timeMs, record }) => [list, key, sequence, timeMs, record] as const,
-  );
-  return [
-    reset,
-    wireRows,
-    encodeOffset(to),
-    isComplete,
-    clockMs,
-    vectorToWire(watermark),
-    epoch,
-    waitedMs,
-    stalenessMs,
-  ];
-}
-
-export function decodePage([
-  reset,
-  wireRows,
-  to,
-  isComplete,
-  clockMs,
-  watermark,
-  epoch,
-  waitedMs,
-  stalenessMs,
-]: WatchResult): WatchPage {
-  const rows = wireRows.map(([list, key, sequence, timeMs, record]) => ({
-    list: list as RowOffset['list'],
-    key,
-    sequence,
-    timeMs,
-    record,
-  }));
-  return {
-    reset,
-    rows,
-    to: decodeOffset(to),
-    isComplete,
-    clockMs,
-    watermark: vectorFromWire(watermark),
-    epoch,
-    waitedMs,
-    stalenessMs,
-  };
-}
-
-/**
- * A watcher at an offset has the writes up to `sequence`, the expiries before `timeMs`, and those at exactly `timeMs`
- * up to the sequence `expiredUpTo`. Its initial key scan continues at `initialScanFrom`, unless that is `null`.
- * `untracedRemovalTimeSum` is a checksum that changes when the store removes a value without leaving a tombstone.
- */
-function encodeOffset({
-  sequence,
-  timeMs,
-  expiredUpTo,
-  untracedRemovalTimeSum,
-  initialScanFrom,
-}: SourceOffset): WatchOffset {
-  return [sequence, timeMs, expiredUpTo, untracedRemovalTimeSum, initialScanFrom];
-}
-
-function decodeOffset([
-  sequence,
-  timeMs,
-  expiredUpTo,
-  untracedRemovalTimeSum,
-  initialScanFrom,
-]: WatchOffset): SourceOffset {
-  return { sequence, timeMs, expiredUpTo, untracedRemovalTimeSum, initialScanFrom };
 }

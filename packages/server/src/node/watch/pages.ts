@@ -3,7 +3,7 @@
 
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } from '@meridian/core/base/ids';
 import { BrokenInvariant } from '@meridian/core/base/invariant';
-import { watchResult } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
@@ -18,14 +18,7 @@ import { withTimeout } from '../runtime/timing.ts';
 import type { ReturnedValue } from '../service/key-values.ts';
 import type { KeyEvent } from '../service/watch.ts';
 import type { NodeContext } from '../store/context.ts';
-import {
-  decodePage,
-  encodePageCall,
-  encodePageExtras,
-  type PageRequest,
-  type WantedKeys,
-  type WatchPage,
-} from './page.ts';
+import type { PageRequest, WantedKeys, WatchPage } from './page.ts';
 import { partialExpiryTimes } from './partial-expiries.ts';
 import type { WatchSource } from './source.ts';
 import type { NamespaceView, Views } from './views.ts';
@@ -126,9 +119,9 @@ export class PageFetcher {
     const peer = peers.bestNodeOfStore(name);
     if (!peer) throw noReplicaRespondedInTime();
     const timeout = { timeoutMs: timeoutMs + (peer.rttMs ?? 0) };
-    return decodePage(
-      await calls.call(peer.node, 'watch', timeout, encodePageCall(request), watchResult, encodePageExtras(request)),
-    );
+    const { namespace, store, keys, from, waitMs, unrelated } = request;
+    const call: Call<'watch'> = { kind: 'watch', namespace, store, scopes: keys.scopes, from, waitMs, unrelated };
+    return await calls.call(peer.node, 'watch', timeout, call);
   }
 
   /** Renders the rows as a read would. Omits rows of unwatched keys, and rows whose source is another store. */

@@ -11,7 +11,6 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { recordKey } from '@meridian/core/base/ids';
-import { WATCH } from '@meridian/core/protocol/calls';
 import type { StoreCommit } from '../../ports/store.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { DeciderReads } from '../eventual/decider-reads.ts';
@@ -39,7 +38,7 @@ import { Cursors } from './cursors.ts';
 import { Departure } from './departure.ts';
 import { Feed, type FeedDependencies } from './feed.ts';
 import { Moves } from './moves.ts';
-import { decodePageRequest, encodePage } from './page.ts';
+import { toWantedKeys } from './page.ts';
 import { PageFetcher } from './pages.ts';
 import { progressFromCheckpoint, type WatchProgress } from './progress.ts';
 import { reachableReplicaFraction } from './reach.ts';
@@ -87,8 +86,9 @@ interface WatchCollaborators extends StrongStalenessDependencies {
 
 /** The watchers of this node. Its `WatchSource` also serves this store's pages to the watchers of other nodes. */
 export class Watches implements WatchService {
-  readonly calls: CallHandlers<typeof WATCH> = {
-    [WATCH]: async (call, _from, request) => encodePage(await this.#source.readPage(decodePageRequest(call, request))),
+  readonly calls: CallHandlers<'watch'> = {
+    watch: async ({ namespace, store, scopes, from, waitMs, unrelated }) =>
+      await this.#source.readPage({ namespace, store, keys: toWantedKeys(scopes), from, waitMs, unrelated }),
   };
   readonly #context: Dependencies;
   readonly #collaborators: WatchCollaborators;

@@ -1,5 +1,5 @@
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { type AnnouncedAlerts, SENT_ALERTS_MAX } from '@meridian/core/protocol/extra-fields';
+import { type AnnouncedAlerts, SENT_ALERTS_MAX } from '@meridian/core/protocol/ping';
 import type { AlertGossip, SendToAlertReceiver } from '../../ports/alerts.ts';
 import type { CancelTimer, Clock } from '../../ports/clock.ts';
 import type { Hashes } from '../../ports/hash.ts';
@@ -87,32 +87,12 @@ export class ClusterAlerts implements AlertGossip {
     const { alerts, cannotReachReceivers } = this.#reportOfSelf();
     if (!this.#isAnnouncementDue) return undefined;
     this.#isAnnouncementDue = false;
-    return [
-      cannotReachReceivers,
-      alerts.slice(0, SENT_ALERTS_MAX).map(({ name, subject, sinceMs }) => [name, subject, sinceMs] as const),
-      this.#sentAlerts.all
-        .slice(-SENT_ALERTS_MAX)
-        .map((sent) => [sent.name, sent.subject, sent.sinceMs, sent.atMs, sent.isResolved, sent.seenAtMs] as const),
-    ];
+    return { cannotReachReceivers, alerts, notifications: this.#sentAlerts.all.slice(-SENT_ALERTS_MAX) };
   }
 
-  onAnnounced(node: NodeName, [cannotReachReceivers, alerts, sent]: AnnouncedAlerts): void {
-    this.#reports.set(node, {
-      cannotReachReceivers,
-      alerts: alerts.map(([name, subject, sinceMs]) => ({ name, subject, sinceMs })),
-      receivedAtMs: this.#options.clock.monotonicMs(),
-    });
-    this.#sentAlerts.merge(
-      sent.map(([name, subject, sinceMs, atMs, isOver, seenAtMs]) => ({
-        name,
-        subject,
-        sinceMs,
-        atMs,
-        isResolved: isOver,
-        seenAtMs,
-      })),
-      this.#wallMs,
-    );
+  onAnnounced(node: NodeName, { cannotReachReceivers, alerts, notifications }: AnnouncedAlerts): void {
+    this.#reports.set(node, { cannotReachReceivers, alerts, receivedAtMs: this.#options.clock.monotonicMs() });
+    this.#sentAlerts.merge(notifications, this.#wallMs);
   }
 
   #reportOfSelf(): AlertReport {

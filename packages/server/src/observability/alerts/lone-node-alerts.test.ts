@@ -65,7 +65,11 @@ it.each([
   ],
 ])('%s', async (_what, peers, isOver) => {
   const { alerts, webhook, after } = started();
-  alerts.onAnnounced('us-2' as NodeName, [false, [['MeridianBug', 'us-2', 0]], []]);
+  alerts.onAnnounced('us-2' as NodeName, {
+    cannotReachReceivers: false,
+    alerts: [{ name: 'MeridianBug', subject: 'us-2', sinceMs: 0 }],
+    notifications: [],
+  });
   expect(await after(700, { peers })).toContain('firing');
   expect(JSON.stringify(webhook.mock.calls).includes('over: us-2 failed')).toBe(isOver);
 });

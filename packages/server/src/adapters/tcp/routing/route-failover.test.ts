@@ -8,8 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Transform, type TransformCallback } from 'node:stream';
 import type { NodeName, RegionName } from '@meridian/core/base/ids';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { PONG, RESPONSE, RESPONSE_FIELD } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { A, B, C, carrying, idOf, Listener, realTime } from '../../../../../../test/conformance/transport.ts';
 import { KeptLog, TcpNetwork } from '../../../../../../test/conformance/transport-networks.ts';
@@ -80,7 +79,7 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
     const listener = new Listener();
     await transport.start(listener);
     const pings = setInterval(() => {
-      for (const node of [A, B, C]) transport.send(node, [PONG, 0]);
+      for (const node of [A, B, C]) transport.send(node, encodeMessage({ kind: 'pong', wallMs: 0 }));
     }, REDIAL_MS / 10);
     onTestFinished(() => {
       clearInterval(pings);
@@ -101,10 +100,8 @@ async function start(optionsOf: (node: NodeName) => Partial<TcpOptions> = () => 
     const id = ++lastId;
     const [sender, receiver, to] = direction === 'out' ? [a, b, B] : [b, a, A];
     return until(() => {
-      sender.transport.send(to, [RESPONSE, id, null, randomBytes(2 * MTU)], lane);
-      return receiver.listener.messages.some(
-        ({ message }) => message[KIND] === RESPONSE && message[RESPONSE_FIELD.id] === id,
-      );
+      sender.transport.send(to, carrying(id, randomBytes(2 * MTU)), lane);
+      return receiver.listener.messages.some(({ message }) => idOf(message) === id);
     });
   };
   await passes('bulk');

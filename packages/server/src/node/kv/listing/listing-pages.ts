@@ -1,10 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { keyOrder, type RecordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { isRegisterBytes, mergeRegisterSessionInto } from '@meridian/core/consensus/codec/register-codec';
-import { type Call, SCAN, SCAN_BACK } from '@meridian/core/protocol/calls';
-import { EXTRA, type Extras, referringListedResult } from '@meridian/core/protocol/extra-fields';
-import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Call } from '@meridian/core/protocol/calls';
 import { EMPTY_VECTOR, join } from '@meridian/core/record/causality/version-vector';
 import { addRecordToSession } from '@meridian/core/record/codec/record-codec';
 import { mayOmitFromListing } from '@meridian/core/replication/quorums/listing-proof';
@@ -256,32 +253,37 @@ export class ListingPages {
     const { from, to, isReverse, rowsMax, bytesMax, token, options, mayOmitDeleted, hops } = request;
     const { requestId, deadline } = options;
     const askedAtMs = clock.monotonicMs();
-    const sessionToCover = options.level === 'session' ? vectorToWire(token) : null;
-    // The last field of `SCAN` asks for hashes instead of rows, which a listing never wants. So for `SCAN`,
-    // `mayOmitDeleted` travels in an extra field.
-    const call: Call = isReverse
-      ? [SCAN_BACK, from, to, rowsMax, bytesMax, sessionToCover, mayOmitDeleted]
-      : [SCAN, from, to, rowsMax, bytesMax, sessionToCover, false];
-    const extras: Extras = [
-      ...(isReverse ? [] : [[EXTRA.listing, mayOmitDeleted] as const]),
-      ...(options.level === 'quorum' ? [] : [[EXTRA.takesReferrals, true] as const]),
-    ];
+    const call: Call<'scan' | 'scanBack'> = {
+      kind: isReverse ? 'scanBack' : 'scan',
+      from,
+      to,
+      rowsMax,
+      bytesMax,
+      session: options.level === 'session' ? token : undefined,
+      isFingerprints: false,
+      isWithoutDeleted: mayOmitDeleted,
+      takesReferrals: options.level !== 'quorum',
+    };
     try {
-      const response = await calls.call(peer.node, requestId, timeoutMs, call, referringListedResult, extras);
-      // `isComplete`: the page reaches the end of the range. `behindMs`: its staleness at the peer. `scannedUpTo`:
-      // where the scan stopped, which may be past the last row if deleted keys were omitted. `seen`: those keys'
-      // writes.
-      const [, rows, isComplete, countsTowardQuorum, behindMs, [scannedUpTo, seen] = [null, []], referrals = []] =
-        response;
-      const last = rows.at(-1)?.[ROW_FIELD.key];
+      const page = await calls.call(peer.node, requestId, timeoutMs, call);
+      const { rows, isComplete, isCounted: countsTowardQuorum, stalenessMs: behindMs, coverage, referrals = [] } = page;
+      const [last] = rows.at(-1) ?? [];
+      // The scan may have stopped past the last row, if deleted keys were omitted.
       const until = isComplete
         ? undefined
-        : (scannedUpTo ?? (last === undefined ? from : edgeAfterKey(last, isReverse)));
+        : (coverage?.scannedUpTo ?? (last === undefined ? from : edgeAfterKey(last, isReverse)));
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
       const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
-      return { rows, nextEdge: until, omittedWrites: vectorFromWire(seen), countsTowardQuorum, stalenessMs, referrals };
+      return {
+        rows,
+        nextEdge: until,
+        omittedWrites: coverage?.seen ?? EMPTY_VECTOR,
+        countsTowardQuorum,
+        stalenessMs,
+        referrals,
+      };
     } catch (error) {
       if (error instanceof MeridianError) throw error;
       const { storeName: store } = peer;

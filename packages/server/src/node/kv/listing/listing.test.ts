@@ -1,9 +1,7 @@
 // @module-tag ci
 
 import { compareKeys } from '@meridian/core/base/ids';
-import { MERGE, READ, SCAN } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import type { MessageKind } from '@meridian/core/protocol/messages';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -127,7 +125,7 @@ describe('a listing', () => {
       );
       let scans = 0;
       cluster.passes = (_from, _to, message) => {
-        if (carries(message, SCAN)) scans += 1;
+        if (carries(message, 'scan')) scans += 1;
         return true;
       };
       const page = await cluster.node('us-1').service.listing.list('far', { prefix: 'key', limit: 10 }, optionsOf());
@@ -177,7 +175,7 @@ describe('a listing', () => {
         await cluster.node('us-1').service.drops.drop(mode, optionsOf({ timeoutMs: 5_000 }));
         await cluster.node('us-1').service.namespaces.put(mode, { mode }, optionsOf({ timeoutMs: 5_000 }));
         await cluster.put('us-1', 'key', 'value', { in: mode, level: 'strong' });
-        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
+        cluster.passes = (_from, to, message) => !(to === 'ap-1' && message.kind === 'replicationBatch');
         for (const level of ['quorum', 'strong'] as const) {
           const listed = cluster
             .node('ap-1')
@@ -221,23 +219,23 @@ describe('a listing', () => {
           .node(reader)
           .service.listing.list('default', { prefix: '', limit: 9 }, optionsOf({ level: 'quorum', timeoutMs }))
           .then(({ items }) => items.map(({ values }) => decoder.decode(values[0]?.body)));
-      const isUnheard = (to: string, kind: number) => to === 'ap-1' && kind === REPLICATION_BATCH;
+      const isUnheard = (to: string, kind: MessageKind) => to === 'ap-1' && kind === 'replicationBatch';
       await cluster.put('us-1', 'key', 'old', { level: 'quorum' });
       await cluster.settle();
       const backup = cluster.disk('us-1').copy();
       cluster.split('us-1', 'ap-1');
-      cluster.passes = (_from, to, message) => !isUnheard(to, message[KIND]);
+      cluster.passes = (_from, to, message) => !isUnheard(to, message.kind);
       await cluster.put('us-1', 'key', 'new', { level: 'quorum' });
       await cluster.time.sleep(500);
       cluster.crash('us-1');
       cluster.member('us-1').disk = backup;
       // Only eu-1 knows that there was more, and its messages are lost at first.
-      cluster.passes = (from, to, message) => from !== 'eu-1' && !isUnheard(to, message[KIND]);
+      cluster.passes = (from, to, message) => from !== 'eu-1' && !isUnheard(to, message.kind);
       cluster.heal();
       await cluster.start('us-1');
       await cluster.time.sleep(600);
       expect(await codeOf(list(300))).toBe('QUORUM_UNAVAILABLE');
-      cluster.passes = (_from, to, message) => !isUnheard(to, message[KIND]);
+      cluster.passes = (_from, to, message) => !isUnheard(to, message.kind);
       await cluster.settle();
       expect(await list(2_000)).toEqual(['new']);
     }),
@@ -283,8 +281,8 @@ describe('a listing', () => {
         let reads = 0;
         let scans = 0;
         cluster.passes = (from, _to, message) => {
-          if (from === 'eu-1' && carries(message, READ)) reads += 1;
-          if (from === 'eu-1' && carries(message, SCAN)) scans += 1;
+          if (from === 'eu-1' && carries(message, 'read')) reads += 1;
+          if (from === 'eu-1' && carries(message, 'scan')) scans += 1;
           return true;
         };
         const { items, cursor } = await list('eu-1', { limit: 50 });
@@ -300,7 +298,7 @@ describe('a listing', () => {
       const { list, remove } = atLevelStrong(cluster);
       await cluster.put('us-1', 'gone', 'value', { level: 'strong' });
       await cluster.settle();
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       // Only its own store has these.
       await cluster.put('us-1', 'fresh', 'value');
       await remove('us-1', 'gone', 'eventual');
@@ -337,7 +335,7 @@ describe('a listing', () => {
   it('covers a session in a namespace that the store does not know yet', () =>
     onCluster({ us: 2, eu: 1, ap: 1 }, async (cluster) => {
       cluster.passes = (_from, to, message) =>
-        to !== 'us-2' || !(message[KIND] === REPLICATION_BATCH || carries(message, MERGE));
+        to !== 'us-2' || !(message.kind === 'replicationBatch' || carries(message, 'merge'));
       await cluster.node('eu-1').service.namespaces.put('young', {}, optionsOf({ timeoutMs: 5_000 }));
       let session: string | undefined;
       for (let at = 0; at < 8; at++) {

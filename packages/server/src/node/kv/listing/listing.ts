@@ -8,20 +8,11 @@ import {
   type StoreName,
 } from '@meridian/core/base/ids';
 import { orUndefined } from '@meridian/core/base/or-undefined';
-import { flag } from '@meridian/core/base/shape';
 import { textOfUtf8, utf8BytesOf } from '@meridian/core/base/texts';
 import { endOfPrefix } from '@meridian/core/cluster/placement/key-range';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { ScanBackCall, ScanCall } from '@meridian/core/protocol/calls';
-import {
-  EXTRA,
-  leavesOutDeleted,
-  type ReferringListedResult,
-  readExtraField,
-} from '@meridian/core/protocol/extra-fields';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
-import type { Request } from '@meridian/core/protocol/messages';
-import { vectorToWire } from '@meridian/core/protocol/vector-entries';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import { join } from '@meridian/core/record/causality/version-vector';
 import type { ProvenValue } from '@meridian/core/replication/quorums/listing-proof';
 import type { KeySpan } from '../../../ports/store.ts';
@@ -393,40 +384,27 @@ export class Listing implements ListingService {
    * Handles a peer's request for a page of this store's rows. For anti-entropy repair, returns the rows'
    * hashes instead of their contents.
    */
-  async handleScanCall(request: Request, call: ScanCall, deadline: Deadline) {
-    // `undefined` if the request lacks this optional field. The response then has no coverage (`#buildPeerResponse`).
-    const isWithoutDeleted = readExtraField(request, EXTRA.listing, leavesOutDeleted);
-    const [, from, to, rowsMax, bytesMax, sessionToCover, isFingerprints] = call;
+  async handleScanCall(call: Call<'scan'>, deadline: Deadline): Promise<Result<'scan'>> {
+    const { isFingerprints, isWithoutDeleted } = call;
     const kind = isFingerprints ? 'for comparison' : isWithoutDeleted ? 'without deleted' : 'all';
-    const page = await this.#readPageForPeer(request, { from, to, rowsMax, bytesMax }, sessionToCover, kind, deadline);
+    const page = await this.#readPageForPeer(call, kind, deadline);
     const rowsToSend: WireRows = isFingerprints
       ? page.rows.map(([key, bytes]) => [key, fingerprintOf(bytes, this.#context.hashes)] as const)
       : page.rows;
-    return this.#buildPeerResponse(page, rowsToSend, isWithoutDeleted !== undefined);
+    return this.#buildPeerResponse(page, rowsToSend, /* withCoverage */ isWithoutDeleted !== undefined);
   }
 
   /** Handles a peer's request for a page in reverse order, from the end of a range. */
-  async handleReverseScanCall(request: Request, call: ScanBackCall, deadline: Deadline) {
-    const [, from, to, rowsMax, bytesMax, sessionToCover, isWithoutDeleted] = call;
-    const range = { from, to, rowsMax, bytesMax, isReverse: true };
-    const page = await this.#readPageForPeer(
-      request,
-      range,
-      sessionToCover,
-      isWithoutDeleted ? 'without deleted' : 'all',
-      deadline,
-    );
+  async handleReverseScanCall(call: Call<'scanBack'>, deadline: Deadline): Promise<Result<'scanBack'>> {
+    const page = await this.#readPageForPeer(call, call.isWithoutDeleted ? 'without deleted' : 'all', deadline);
     return this.#buildPeerResponse(page, page.rows, /* withCoverage */ true);
   }
 
-  #readPageForPeer(
-    request: Request,
-    ...[range, sessionToCover, kind, deadline]: Parameters<LocalPages['scanForPeer']>
-  ) {
-    const read = (rows: PageKind) => this.#local.scanForPeer(range, sessionToCover, rows, deadline);
-    return readExtraField(request, EXTRA.takesReferrals, flag)
-      ? this.#local.withReferrals(range, kind, read)
-      : read(kind);
+  #readPageForPeer(call: Call<'scan' | 'scanBack'>, kind: PageKind, deadline: Deadline): Promise<ListingPage> {
+    const { from, to, rowsMax, bytesMax, session, takesReferrals } = call;
+    const range = { from, to, rowsMax, bytesMax, isReverse: call.kind === 'scanBack' };
+    const read = (rows: PageKind) => this.#local.scanForPeer(range, session, rows, deadline);
+    return takesReferrals ? this.#local.withReferrals(range, kind, read) : read(kind);
   }
 
   /**
@@ -437,11 +415,16 @@ export class Listing implements ListingService {
     { nextEdge: until, omittedWrites, countsTowardQuorum, stalenessMs, referrals }: ListingPage,
     rows: WireRows,
     withCoverage: boolean,
-  ): ReferringListedResult {
-    const result = [this.#context.store.id, rows, until === undefined, countsTowardQuorum, stalenessMs] as const;
-    if (!withCoverage) return result;
-    const coverage = [until ?? null, vectorToWire(omittedWrites)] as const;
-    return referrals ? [...result, coverage, referrals] : [...result, coverage];
+  ): Result<'scan'> {
+    return {
+      storeId: this.#context.store.id,
+      rows,
+      isComplete: until === undefined,
+      isCounted: countsTowardQuorum,
+      stalenessMs,
+      coverage: withCoverage ? { scannedUpTo: until ?? null, seen: omittedWrites } : undefined,
+      referrals: withCoverage ? referrals : undefined,
+    };
   }
 }
 

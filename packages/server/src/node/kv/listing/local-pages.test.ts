@@ -30,7 +30,9 @@ function pageOf(kind: PageKind, { isDropped = false, countsBefore = true, counts
     }),
     stub({ visibleBytes: vi.fn() }),
   );
-  return pages.scanForPeer(RANGE, null, kind, stub({})).then((page) => ({ ...page, limits: scan.mock.lastCall?.[2] }));
+  return pages
+    .scanForPeer(RANGE, undefined, kind, stub({}))
+    .then((page) => ({ ...page, limits: scan.mock.lastCall?.[2] }));
 }
 
 it('shows moved keys and dropped namespaces only to a comparison', async () => {

@@ -3,8 +3,6 @@ import { namespaceIdOf, type RecordKey, type Sequence, type StoreId, type StoreN
 import { storesSharingReplicasWith } from '@meridian/core/cluster/placement/sources';
 import { isRegisterBytes, mergeRegisterSessionInto } from '@meridian/core/consensus/codec/register-codec';
 import { isIdempotencyRecordKey } from '@meridian/core/consensus/transactions/idempotency-records';
-import type { WireVector } from '@meridian/core/protocol/message-fields';
-import { vectorFromWire } from '@meridian/core/protocol/vector-entries';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { addRecordToSession } from '@meridian/core/record/codec/record-codec';
 import type { SessionToken } from '@meridian/core/replication/quorums/session';
@@ -215,7 +213,7 @@ export class LocalPages {
    */
   scanForPeer(
     range: PageRange,
-    sessionToCover: WireVector | null,
+    sessionToCover: SessionToken | undefined,
     kind: PageKind,
     deadline: Deadline,
   ): Promise<ListingPage> {
@@ -231,8 +229,7 @@ export class LocalPages {
     };
     const mustBeCurrent = !isEventual && !isForComparison;
     const countsInQuorum = () => this.#context.status.countsTowardQuorum;
-    const token = sessionToCover ? vectorFromWire(sessionToCover) : undefined;
-    return this.scan(cappedRange, token, mustBeCurrent, countsInQuorum, deadline, kind);
+    return this.scan(cappedRange, sessionToCover, mustBeCurrent, countsInQuorum, deadline, kind);
   }
 }
 

@@ -1,6 +1,5 @@
-import { type Call, REGISTER, SCAN } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { Message } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
@@ -52,7 +51,7 @@ async function forEach(count: number, act: (at: number) => Promise<unknown>): Pr
 }
 
 function callIn(message: Message): Call | undefined {
-  return message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
+  return message.kind === 'request' ? message.call : undefined;
 }
 
 /** From now on: how many calls of each kind a node sends. */
@@ -60,8 +59,8 @@ function countCalls(cluster: TestCluster, node: string): { scans: number; questi
   const counted = { scans: 0, questions: 0 };
   const before = cluster.passes;
   cluster.passes = (from, to, message) => {
-    if (from === node && callIn(message)?.[KIND] === SCAN) counted.scans += 1;
-    if (from === node && callIn(message)?.[KIND] === REGISTER) counted.questions += 1;
+    if (from === node && callIn(message)?.kind === 'scan') counted.scans += 1;
+    if (from === node && callIn(message)?.kind === 'register') counted.questions += 1;
     return before(from, to, message);
   };
   return counted;
@@ -239,7 +238,7 @@ describe('a listing of a strong namespace', () => {
       await cluster.time.sleep(1_000);
       let scans = 0;
       cluster.passes = (from, _to, message) => {
-        if (from === 'us-1' && callIn(message)?.[KIND] === SCAN) scans += 1;
+        if (from === 'us-1' && callIn(message)?.kind === 'scan') scans += 1;
         return scans <= 2 || callIn(message) === undefined;
       };
       const range = { prefix: '', limit: 20 };

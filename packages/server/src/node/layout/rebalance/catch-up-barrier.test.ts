@@ -1,7 +1,5 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { layoutOf, onCluster, optionsOf } from '../../cluster.testing.ts';
 import { isAccept } from '../../strong/registers/register-messages.testing.ts';
@@ -13,7 +11,7 @@ it('lets no store leave before the others have merged its writes', () =>
   onCluster(REGIONS, async (cluster) => {
     await beginChange(cluster, withoutStore('us-2', layoutOf(REGIONS).regions));
     await untilPhase(cluster, 'both');
-    cluster.passes = (from, _to, message) => from !== 'us-2' || message[KIND] !== REPLICATION_BATCH;
+    cluster.passes = (from, _to, message) => from !== 'us-2' || message.kind !== 'replicationBatch';
     await putAll(cluster, 'us-2', ' one');
     await cluster.time.sleep(20_000);
     const { phase, unfinishedStores } = cluster.node('eu-1').metrics().layout;
@@ -31,7 +29,7 @@ it('lets no store leave with a chosen value that it has yet to replicate', () =>
     await beginChange(cluster, layoutOf(REGIONS).regions);
     await untilPhase(cluster, 'both');
     cluster.passes = (from, to, message) =>
-      from !== 'us-2' || to !== 'ap-1' || !(isAccept(message) || message[KIND] === CHOSEN);
+      from !== 'us-2' || to !== 'ap-1' || !(isAccept(message) || message.kind === 'chosen');
     await putAll(cluster, 'us-2', ' one', { in: 'exact' });
     cluster.disk('us-2').failureShare = 1;
     await cluster.time.sleep(100);

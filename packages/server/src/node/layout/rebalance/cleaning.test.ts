@@ -2,7 +2,7 @@ import { MeridianError } from '@meridian/core/base/errors';
 import type { RecordKey, Sequence } from '@meridian/core/base/ids';
 import { encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { EMPTY_REGISTER } from '@meridian/core/consensus/paxos/register';
-import { SCAN } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
 import { describe, expect, it } from 'vitest';
 import { xxh3Hashes } from '../../../adapters/system/xxh3-hashes.ts';
 import type { Decide, UpdateView } from '../../../ports/store.ts';
@@ -110,11 +110,11 @@ describe('a record that has moved from us-1 to eu-1', () => {
     onStore(async ({ store, clock }) => {
       const { isLive, isBootstrapped, isRetired, isIncomplete, isFull, copy, placement } = { ...USUAL, ...changes };
       const events: string[] = [];
-      const call = async (_node: string, _id: string, _timeout: unknown, [kind]: readonly unknown[]) => {
-        if (kind === SCAN) return ['eu-1.a', [[key, fingerprintOf(copy, xxh3Hashes)]], true];
+      const call = async (_node: string, _id: string, _timeout: unknown, { kind }: Call) => {
+        if (kind === 'scan') return { rows: [[key, fingerprintOf(copy, xxh3Hashes)]], isComplete: true };
         if (isFull) throw new MeridianError('STORE_FULL', 'The disk is full.');
         events.push('sent');
-        return ['eu-1.a', 1, 0];
+        return { changed: 1, conflicts: 0 };
       };
       const context = {
         self: { region: 'us', store: 'us-1' },

@@ -5,7 +5,7 @@ import type { NodeContext } from '../../store/context.ts';
 import { scanPeerFingerprints } from './fingerprints.ts';
 
 it('come with pauses for the work on them, not for the way to a distant store', async () => {
-  const pages = ['a', 'b', 'c'].map((key, at) => ['ap-1.x', [[key, new Uint8Array()]], at === 2]);
+  const pages = ['a', 'b', 'c'].map((key, at) => ({ rows: [[key, new Uint8Array()]], isComplete: at === 2 }));
   const pausesMs: number[] = [];
   let nowMs = 0;
   const context = {

@@ -1,6 +1,5 @@
 import type { RecordKey } from '@meridian/core/base/ids';
-import { SCAN, scanResult } from '@meridian/core/protocol/calls';
-import { ROW_FIELD } from '@meridian/core/protocol/message-fields';
+import type { Call } from '@meridian/core/protocol/calls';
 import type { Peer } from '../../cluster/peer.ts';
 import { pauseForElapsedTime } from '../../runtime/timing.ts';
 import type { NodeContext } from '../../store/context.ts';
@@ -8,8 +7,7 @@ import { smallestKeyAfter } from '../../store/rows/pages.ts';
 
 type Dependencies = Pick<NodeContext, 'calls' | 'clock'>;
 
-const PAGE_ROWS_MAX = 1_000;
-const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+const PAGE = { rowsMax: 1_000, bytesMax: 4 * 1024 * 1024 };
 const CALL_TIMEOUT_MS = 10_000;
 
 export type Fingerprints = ReadonlyMap<RecordKey, Uint8Array>;
@@ -26,16 +24,15 @@ export async function* scanPeerFingerprints(
   end: RecordKey,
 ): AsyncGenerator<Fingerprints> {
   for (let from = first; ;) {
-    // The final `true` asks for fingerprints instead of whole records.
-    const call = [SCAN, from, end, PAGE_ROWS_MAX, PAGE_BYTES_MAX, null, true] as const;
-    const [, rows, isComplete] = await calls.call(node, 'layout', { timeoutMs: CALL_TIMEOUT_MS }, call, scanResult);
+    const call: Call<'scan'> = { kind: 'scan', from, to: end, ...PAGE, isFingerprints: true };
+    const { rows, isComplete } = await calls.call(node, 'layout', { timeoutMs: CALL_TIMEOUT_MS }, call);
     // The pause after this page is as long as the caller's work on it. The wait for the peer's response is
     // not included, because client requests could run during that wait.
     const startedAtMs = clock.monotonicMs();
     yield new Map(rows);
-    const last = rows.at(-1);
-    if (isComplete || !last) return;
+    const [lastKey] = rows.at(-1) ?? [];
+    if (isComplete || lastKey === undefined) return;
     await pauseForElapsedTime(clock, startedAtMs);
-    from = smallestKeyAfter(last[ROW_FIELD.key]);
+    from = smallestKeyAfter(lastKey);
   }
 }

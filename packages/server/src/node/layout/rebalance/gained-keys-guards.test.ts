@@ -1,7 +1,5 @@
 import { namespaceIdOf, type StoreId } from '@meridian/core/base/ids';
 import type { RunningLayout } from '@meridian/core/cluster/definitions/layout-definition';
-import { FETCH, REMOVED, SCAN_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
 import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import { dot, record, sibling, vector } from '@meridian/core/record/entries/record.testing';
 import type { StreamPosition } from '@meridian/core/replication/change-stream';
@@ -60,9 +58,11 @@ function gaining({ store, clock }: StoreAlone, { phase = 'copying', isCancelled 
     },
     calls: {
       call: async (node, _id, _timeout, call) => {
-        if (call[KIND] === REMOVED) return [node, [[[10, 3], []]]];
-        if (call[KIND] === FETCH) return [[KEY, BYTES]];
-        return [node, call[SCAN_FIELD.from] === storedKey('') ? [[KEY, new Uint8Array(8)]] : [], true];
+        if (call.kind === 'removed')
+          return { storeId: node, summaries: [{ floor: { round: 10, version: 3 }, vector: vector({}) }] };
+        if (call.kind === 'fetch') return [[KEY, BYTES]];
+        const isFirstPage = call.kind === 'scan' && call.from === storedKey('');
+        return { rows: isFirstPage ? [[KEY, new Uint8Array(8)]] : [], isComplete: true };
       },
     },
   });

@@ -1,7 +1,6 @@
-import { SCAN, SCAN_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { type Message, PING, REPLICATION_BATCH, REQUEST_FIELD } from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import type { Message } from '@meridian/core/protocol/messages';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
+import { decodeIfKind, encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
@@ -21,7 +20,7 @@ const REGIONS = { us: 2, eu: 1, ap: 1 };
 
 /** Whether us-1 asks for keys that it copies. */
 function isScan(from: string, message: Message): boolean {
-  return from === 'us-1' && carries(message, SCAN);
+  return from === 'us-1' && carries(message, 'scan');
 }
 
 /** Holds these messages back. Call the result to send them. */
@@ -30,7 +29,7 @@ function holdBack(cluster: TestCluster, isHeld: (from: string, to: string, messa
   const send = network.send.bind(network);
   const held: (() => unknown)[] = [];
   network.send = (from, to, message) => {
-    if (!isHeld(from, to, message)) return send(from, to, message);
+    if (!isHeld(from, to, decoded(message))) return send(from, to, message);
     held.push(() => send(from, to, message));
     return true;
   };
@@ -50,7 +49,7 @@ describe('a store that gains keys', () => {
       await Promise.all(keys.map((key) => cluster.put('us-2', key, 'x')));
       const starts: string[] = [];
       cluster.passes = (from, _to, message) => {
-        const start = from === 'us-1' && carries(message, SCAN) ? message[REQUEST_FIELD.call][SCAN_FIELD.from] : '';
+        const start = from === 'us-1' && carries(message, 'scan') ? message.call.from : '';
         // The first request for the second page is lost.
         return !start.startsWith('default.') || starts.push(start) !== 2;
       };
@@ -90,8 +89,8 @@ describe('a store that gains keys', () => {
       const send = network.send.bind(network);
       let isBootstrappedAgain = false;
       network.send = (from, to, message) => {
-        const isReport = isBootstrappedAgain && from === 'eu-1' && to === 'us-1' && message[KIND] === PING;
-        return send(from, to, isReport ? (message.with(4, false) as unknown as Message) : message);
+        const ping = isBootstrappedAgain && from === 'eu-1' && to === 'us-1' && decodeIfKind('ping', message);
+        return send(from, to, ping ? encodeMessage({ ...ping, isBootstrapped: false }) : message);
       };
       let scans = 0;
       const { held, release } = holdBack(cluster, (...sent) => isLastScan(...sent) && ++scans > 1);
@@ -100,7 +99,7 @@ describe('a store that gains keys', () => {
       isBootstrappedAgain = true;
       await cluster.time.sleep(1_000);
       // Only us-1 gets them now. It leaves them out, because eu-1 might have deleted data.
-      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (from, to, message) => from !== 'eu-1' || to === 'us-1' || message.kind !== 'replicationBatch';
       await putAll(cluster, 'eu-1', ' two');
       await cluster.time.sleep(500);
       isBootstrappedAgain = false;

@@ -29,7 +29,6 @@ import { filterByAnyPartition } from '@meridian/core/cluster/placement/by-placem
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { sumSizes, ZERO_SIZE } from '@meridian/core/cluster/placement/plan/placement-groups';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { StoredRow } from '../../../ports/store.ts';
 import type { Peer } from '../../cluster/peer.ts';
@@ -236,13 +235,7 @@ export class GainedKeys {
 
   async #fetch({ node }: Peer, keys: readonly RecordKey[]): Promise<void> {
     const { calls, localStore } = this.#context;
-    const rows = await calls.call(
-      node,
-      OPTIONS.requestId,
-      { timeoutMs: OPTIONS.timeoutMs },
-      [FETCH, keys],
-      fetchResult,
-    );
+    const rows = await calls.call(node, OPTIONS.requestId, { timeoutMs: OPTIONS.timeoutMs }, { kind: 'fetch', keys });
     // Of a Paxos register, merge only the value that is known to be chosen. A value that was merely accepted reaches
     // this store in a later phase, `rewriting`, which proposes every moving register's value again.
     const chosen = rows.flatMap(([key, bytes]) => reduceToChosenValue({ key, bytes }) ?? []);

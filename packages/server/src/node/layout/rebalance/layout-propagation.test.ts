@@ -1,8 +1,6 @@
 import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
-import { MERGE, MERGE_FIELD, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { COMMITTED, type Message, REQUEST, REQUEST_FIELD, RESPONSE } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, layoutOf, onCluster, optionsOf } from '../../cluster.testing.ts';
@@ -13,26 +11,18 @@ const SHARED_EU = { us: 1, eu: { sharing: 2 } };
 
 /** Whether eu-2 could learn by this message how far the layout is. */
 function isNews(from: string, to: string, message: Message): boolean {
-  const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
-  const hasLayoutRow = message[KIND] === RESPONSE && JSON.stringify(message).includes(LAYOUT_DEFINITION_NAME);
-  if (to === 'eu-2') return message[KIND] === COMMITTED || call?.[KIND] === MERGE || hasLayoutRow;
-  return (
-    from === 'eu-2' &&
-    call?.[KIND] === REGISTER &&
-    call[REGISTER_FIELD.keys].includes(definitionKey(LAYOUT_DEFINITION_NAME))
-  );
+  const call = message.kind === 'request' ? message.call : undefined;
+  const hasLayoutRow = message.kind === 'response' && JSON.stringify(message).includes(LAYOUT_DEFINITION_NAME);
+  if (to === 'eu-2') return message.kind === 'committed' || call?.kind === 'merge' || hasLayoutRow;
+  return from === 'eu-2' && call?.kind === 'register' && call.keys.includes(definitionKey(LAYOUT_DEFINITION_NAME));
 }
 
 it('a new phase is sent by the node that begins it, not by every node to all others', { tags: 'ci' }, () =>
   onCluster({ us: 2, eu: 2, ap: 2 }, async (cluster) => {
     let sent = 0;
     cluster.passes = (_from, _to, message) => {
-      const call = message[KIND] === REQUEST ? message[REQUEST_FIELD.call] : undefined;
-      if (
-        call?.[KIND] === MERGE &&
-        call[MERGE_FIELD.rows].some(([key]) => key === definitionKey(LAYOUT_DEFINITION_NAME))
-      )
-        sent++;
+      const call = message.kind === 'request' ? message.call : undefined;
+      if (call?.kind === 'merge' && call.rows.some(([key]) => key === definitionKey(LAYOUT_DEFINITION_NAME))) sent++;
       return true;
     };
     await changeTo(cluster, { us: 2, eu: 2, ap: 3 });

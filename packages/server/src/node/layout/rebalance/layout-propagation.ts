@@ -1,7 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
 import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
-import { FETCH, fetchResult } from '@meridian/core/protocol/calls';
 import { reduceToChosenValue } from '../../namespaces/chosen-rows.ts';
 import { PING_MS } from '../../runtime/limits.ts';
 import { inBackground } from '../../runtime/timing.ts';
@@ -115,6 +114,6 @@ export class LayoutPropagation {
   /** Fetches the layout from a node that may know a later one than this node. */
   async fetchLayoutFrom(node: NodeName, timeoutMs: number): Promise<void> {
     const { calls, catalog } = this.#context;
-    catalog.learnRows(await calls.call(node, 'layout', timeoutMs, [FETCH, [LAYOUT_KEY]], fetchResult));
+    catalog.learnRows(await calls.call(node, 'layout', timeoutMs, { kind: 'fetch', keys: [LAYOUT_KEY] }));
   }
 }

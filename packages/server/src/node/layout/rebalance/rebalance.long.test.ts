@@ -4,9 +4,6 @@ import type { RecordKey } from '@meridian/core/base/ids';
 import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { definitionKey } from '@meridian/core/cluster/definitions/namespace-definition';
 import { withStoreHistory } from '@meridian/core/cluster/placement/plan/continued-layout';
-import { FETCH, MERGE, REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
 import { placeKeysDifferently } from '../other-layout.testing.ts';
@@ -134,7 +131,7 @@ describe('changing the layout of a running cluster', () => {
       await changeTo(cluster, { us: 1, eu: 1, ap: 1, af: 1 });
       // So neither can finish.
       cluster.passes = (from, _to, message) =>
-        message[KIND] !== REPLICATION_BATCH || from === 'eu-1' || from === 'ap-1';
+        message.kind !== 'replicationBatch' || from === 'eu-1' || from === 'ap-1';
       for (const node of ['eu-1', 'ap-1']) cluster.wipe(node);
       for (const node of ['eu-1', 'ap-1']) await cluster.start(node);
       await cluster.settle();
@@ -292,13 +289,10 @@ describe('changing the layout of a running cluster', () => {
       let isUninformed = true;
       const isOfLayout = (key: RecordKey): boolean => key === definitionKey(LAYOUT_DEFINITION_NAME);
       cluster.passes = (from, to, message) => {
-        if (!isUninformed || message[KIND] !== REQUEST) return true;
-        const call = message[REQUEST_FIELD.call];
-        if (to === 'eu-1') return call[KIND] !== MERGE;
-        return (
-          from !== 'eu-1' ||
-          (call[KIND] !== FETCH && !(call[KIND] === REGISTER && call[REGISTER_FIELD.keys].some(isOfLayout)))
-        );
+        if (!isUninformed || message.kind !== 'request') return true;
+        const call = message.call;
+        if (to === 'eu-1') return call.kind !== 'merge';
+        return from !== 'eu-1' || (call.kind !== 'fetch' && !(call.kind === 'register' && call.keys.some(isOfLayout)));
       };
       cluster.changeClusterFile((region) => next.find(({ name }) => name === region.name) ?? region);
       await cluster.start('eu-1');

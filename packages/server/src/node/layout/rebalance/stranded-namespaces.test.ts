@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, layoutOf, onCluster, optionsOf, type TestCluster } from '../../cluster.testing.ts';
 import type { NamespaceChange } from '../../service/namespaces.ts';
@@ -44,7 +42,7 @@ describe('a namespace that is only in a region that leaves', () => {
       let isHeldBack = true;
       // The proposal of ap-1 reaches the others once they know of the change.
       cluster.passes = (from, _to, message) =>
-        !isHeldBack || !(from === 'ap-1' && message[KIND] === REQUEST && asks(message[REQUEST_FIELD.call], 'accept'));
+        !isHeldBack || !(from === 'ap-1' && message.kind === 'request' && asks(message.call, 'accept'));
       const created = create(cluster, 'ap-1', 'local', { placement: { af: 1 } });
       await cluster.time.sleep(150);
       await cluster.node('us-1').applyLayout(next, version, options);

@@ -10,8 +10,8 @@ import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-def
 import { type Layout, type LayoutRegion, layoutFingerprint } from '@meridian/core/cluster/placement/layout';
 import { partitionOf } from '@meridian/core/cluster/placement/partition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { HELLO, type Message, PING, REPLICATION_BATCH } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
@@ -238,7 +238,7 @@ describe('a wiped store of five, four of which hold a namespace', () => {
       // The catalog, which all five hold, may lack one of them; so may keys with four replicas.
       let silent = ['eu-1', 'ap-1', 'sa-1', 'af-1'];
       cluster.passes = (from, to, message) =>
-        !(silent.includes(from) && to === 'us-1' && message[KIND] === REPLICATION_BATCH);
+        !(silent.includes(from) && to === 'us-1' && message.kind === 'replicationBatch');
       cluster.wipe('us-1');
       await cluster.start('us-1');
       // Only once all are connected do the others send their records.
@@ -345,7 +345,14 @@ describe('a bootstrap', () => {
     const peers = new Peers(nodes, 'us-1' as NodeName, clock, () => false);
     for (const peer of peers.all()) {
       const id = peer.region === 'eu' ? eu : ap;
-      peers.recordHello(peer, [HELLO, peer.storeName, id, 5 as Sequence, areBootstrapped, []]);
+      peers.recordHello(peer, {
+        kind: 'hello',
+        storeName: peer.storeName,
+        storeId: id,
+        sequence: 5 as Sequence,
+        isBootstrapped: areBootstrapped,
+        claims: [],
+      });
     }
     return peers;
   }
@@ -490,7 +497,7 @@ describe('a store that is bootstrapped again', () => {
       await cluster.settle();
       const taken: Message[] = [];
       cluster.passes = (from, to, message) => {
-        if (from !== 'eu-1' || to !== 'ap-1' || message[KIND] !== REPLICATION_BATCH) return true;
+        if (from !== 'eu-1' || to !== 'ap-1' || message.kind !== 'replicationBatch') return true;
         taken.push(message);
         return false;
       };
@@ -501,19 +508,19 @@ describe('a store that is bootstrapped again', () => {
       const { transport, store } = cluster.member('ap-1').process ?? {};
       const { sequence } = cluster.node('us-1').metrics();
       const former = ['ap-1.former' as StoreId, 9 as Sequence] as const;
-      const ping: Message = [
-        PING,
-        1,
-        cluster.storeId('us-1') as StoreId,
-        sequence as Sequence,
-        true,
-        [former],
-        0,
-        true,
-      ];
+      const ping = encodeMessage({
+        kind: 'ping',
+        wallMs: 1,
+        storeId: cluster.storeId('us-1') as StoreId,
+        sequence: sequence as Sequence,
+        isBootstrapped: true,
+        claims: [former],
+        catalogHash: 0,
+        isServing: true,
+      });
       transport?.handler?.onMessage(cluster.member('us-1').name, ping);
       while (store?.positions.size !== 0) await cluster.time.sleep(0.1);
-      transport?.handler?.onMessage(cluster.member('eu-1').name, taken[0] as Message);
+      transport?.handler?.onMessage(cluster.member('eu-1').name, encodeMessage(taken[0] as Message));
       await cluster.time.sleep(1_000);
       expect(cluster.node('ap-1').metrics().isFilled).toBe(false);
       cluster.passes = () => true;

@@ -2,7 +2,7 @@ import { type Sequence, type StoreId, type StoreName, storeNameOf } from '@merid
 import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
 import { memberSince } from '@meridian/core/cluster/placement/layout';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { AnnouncedRollback } from '@meridian/core/protocol/extra-fields';
+import type { AnnouncedRollback } from '@meridian/core/protocol/ping';
 import { join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -197,12 +197,8 @@ export class Bootstrap {
   get rollback(): AnnouncedRollback | undefined {
     const unsavedRollback = this.#mustResetPositions ? this.#rollback : undefined;
     if (!unsavedRollback && !this.#isRepeatedBootstrap) return undefined;
-    const { rollback, held: formerIdClaims } = loadOwnWrites(
-      this.#dependencies.store,
-      unsavedRollback,
-      this.#isRepeatedBootstrap,
-    );
-    return rollback && [rollback === 'proven', formerIdClaims];
+    const { rollback, held } = loadOwnWrites(this.#dependencies.store, unsavedRollback, this.#isRepeatedBootstrap);
+    return rollback && { isProven: rollback === 'proven', held };
   }
 
   /** Call this when the node learns of an online change. */

@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 
@@ -25,7 +23,7 @@ describe('while a store is being bootstrapped', () => {
     await cluster.settle();
     cluster.crash('ap-1');
     cluster.wipe('ap-1');
-    cluster.passes = (_from, to, message) => !(to === 'ap-1' && message[KIND] === REPLICATION_BATCH);
+    cluster.passes = (_from, to, message) => !(to === 'ap-1' && message.kind === 'replicationBatch');
     await cluster.start('ap-1');
     await cluster.time.sleep(2_000);
     expect(isBootstrapped(cluster, 'ap-1')).toBe(false);
@@ -69,7 +67,7 @@ describe('while a store is being bootstrapped', () => {
       await cluster.put('us-1', key, 'before');
       await cluster.settle();
       cluster.wipe('us-2');
-      cluster.passes = (_from, to, message) => !(to === 'us-2' && message[KIND] === REPLICATION_BATCH);
+      cluster.passes = (_from, to, message) => !(to === 'us-2' && message.kind === 'replicationBatch');
       await cluster.start('us-2');
       await cluster.time.sleep(2_000);
       expect(isBootstrapped(cluster, 'us-2')).toBe(false);

@@ -1,6 +1,5 @@
 import { storeNameOf } from '@meridian/core/base/ids';
-import type { WireVector } from '@meridian/core/protocol/message-fields';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import { type VectorEntries, vectorOf } from '@meridian/core/protocol/fields';
 import type { Store } from '../../../ports/store.ts';
 
 // Preserves, during a bootstrap, the evidence needed to prove that a store's disk was rolled back to a snapshot.
@@ -20,7 +19,7 @@ export type RollbackCertainty = 'suspected' | 'proven';
 interface OwnWrites {
   readonly rollback?: RollbackCertainty | undefined;
   /** For each former id of the store, the sequence up to which the disk has its writes. */
-  readonly held: WireVector;
+  readonly held: VectorEntries;
 }
 
 /**
@@ -36,7 +35,7 @@ export function loadOwnWrites(
   const { rollback, held }: OwnWrites = entry ? JSON.parse(entry) : { held: [] };
   return {
     rollback: moreCertainOf(rollback, detectedRollback),
-    held: vectorToWire(vectorFromWire([...held, ...formerClaims(store)])),
+    held: [...vectorOf([...held, ...formerClaims(store)])],
   };
 }
 
@@ -53,7 +52,7 @@ export function moreCertainOf(
   return one === 'proven' ? one : (other ?? one);
 }
 
-function formerClaims({ id: ownId, positions }: Store): WireVector {
+function formerClaims({ id: ownId, positions }: Store): VectorEntries {
   return [...positions]
     .filter(([id]) => storeNameOf(id) === storeNameOf(ownId))
     .map(([id, { applied }]) => [id, applied]);

@@ -1,6 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import type { WireVector } from '@meridian/core/protocol/message-fields';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import { type VectorEntries, vectorOf } from '@meridian/core/protocol/fields';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 
@@ -12,12 +11,12 @@ const SOURCE_CLAIMS_ENTRY = 'source-claims';
 
 type Metadata = Pick<Store, 'metadataEntry'>;
 
-function readEntry(metadata: Metadata): Record<StoreId, WireVector> {
+function readEntry(metadata: Metadata): Record<StoreId, VectorEntries> {
   return JSON.parse(metadata.metadataEntry(SOURCE_CLAIMS_ENTRY) || '{}');
 }
 
 export function readSourceClaims(metadata: Metadata, source: StoreId): VersionVector {
-  return vectorFromWire(readEntry(metadata)[source] ?? []);
+  return vectorOf(readEntry(metadata)[source] ?? []);
 }
 
 /** The metadata to write in the commit that completes the reading of `source`. */
@@ -26,7 +25,7 @@ export function entriesForSourceClaims(
   source: StoreId,
   claims: VersionVector,
 ): ReadonlyMap<string, string> {
-  const entry = { ...readEntry(metadata), [source]: vectorToWire(claims) };
+  const entry = { ...readEntry(metadata), [source]: [...claims] };
   return new Map([[SOURCE_CLAIMS_ENTRY, JSON.stringify(entry)]]);
 }
 

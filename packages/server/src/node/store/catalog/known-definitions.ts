@@ -23,7 +23,7 @@ import {
   namespaceIdFor,
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
 import type { Hashes } from '../../../ports/hash.ts';

@@ -2,7 +2,7 @@ import type { NamespaceId, NodeName, StoreName } from '@meridian/core/base/ids';
 import type { LayoutRegion } from '@meridian/core/cluster/placement/layout';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import type { ReportedNamespaces } from '@meridian/core/protocol/extra-fields';
+import type { ReportedNamespaces } from '@meridian/core/protocol/ping';
 import type { Peers } from '../../cluster/peers.ts';
 import { REPORTED_NAMESPACES_MAX } from '../../runtime/limits.ts';
 import type { QuotaUsage } from '../../service/status.ts';

@@ -1,8 +1,6 @@
 import { type NodeName, recordKey, type Sequence, type StoreId, type StoreName } from '@meridian/core/base/ids';
 import { namespaceIdFor } from '@meridian/core/cluster/definitions/namespace-definition';
 import { PlacementTable } from '@meridian/core/cluster/placement/placement-table';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { SETTLED } from '@meridian/core/replication/quorums/session';
 import { describe, expect, it } from 'vitest';
@@ -193,7 +191,7 @@ describe('a session with writes that were lost with a disk', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.put('us-1', 'key', 'old');
       await cluster.settle();
-      cluster.passes = (from, _to, message) => !(from === 'us-1' && message[KIND] === REPLICATION_BATCH);
+      cluster.passes = (from, _to, message) => !(from === 'us-1' && message.kind === 'replicationBatch');
       const first = await cluster.put('us-1', 'key', 'lost', { level: 'session' });
       const second = await cluster.put('us-1', 'other', 'kept', { level: 'quorum', session: first.head.session });
       cluster.wipe('us-1');

@@ -1,10 +1,8 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { crashOntoOlderDisk, onCluster, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 
 async function startWithoutStreams(cluster: TestCluster) {
-  cluster.passes = (_from, to, message) => to !== 'us-1' || message[KIND] !== REPLICATION_BATCH;
+  cluster.passes = (_from, to, message) => to !== 'us-1' || message.kind !== 'replicationBatch';
   await cluster.start('us-1');
   await cluster.settle();
   expect(cluster.node('us-1').isBootstrapped).toBe(false);

@@ -7,7 +7,7 @@
 // for the node as a whole, is then bad. Pings carry the grades, and `peer.reportedGrades` has those that a peer sent.
 
 import type { NodeName } from '@meridian/core/base/ids';
-import { EXTRA, type Extras } from '@meridian/core/protocol/extra-fields';
+import type { PingReports } from '@meridian/core/protocol/ping';
 import { WELL } from '../../cluster/grade.ts';
 import { linkGradeOf } from '../../cluster/own-health.ts';
 import type { Peer } from '../../cluster/peer.ts';
@@ -63,19 +63,13 @@ export function gradeComponents(
     );
 }
 
-/**
- * The grades to send to this peer, as optional fields (`Extras`) of a ping. `EXTRA` has the numbers of the fields.
- * `slowLinks` names the peers at the other end of this node's bad links.
- */
-export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Dependencies, { link }: Peer): Extras {
+/** The fields of a ping to this peer that describe this node's health. */
+export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Dependencies, { link }: Peer): PingReports {
   const commitMs = Math.round(localStore.commitMonitor.commitMs);
   const isWell = commitMs < REPORTED_COMMIT_MS_MIN && ownHealth.grade === WELL && link.grading.grade === WELL;
-  const extrasForEveryPeer: Extras = [
-    ...(ownHealth.hasBadLinkInRegion ? [[EXTRA.hasBadNearLink, true] as const] : []),
-    ...(ownHealth.slowLinks.length > 0 ? [[EXTRA.slowLinks, ownHealth.slowLinks] as const] : []),
-  ];
-  const grades = [commitMs, ownHealth.disk.grade, ownHealth.links, link.grading.grade, link.grading.hasLastingProblem];
-  return isWell ? extrasForEveryPeer : [...extrasForEveryPeer, [EXTRA.grades, grades]];
+  const { hasBadLinkInRegion, slowLinks, disk, links } = ownHealth;
+  const grades = { commitMs, disk: disk.grade, links, link: link.grading.grade, isLasting: link.grading.hasLastingProblem };
+  return { hasBadLinkInRegion, slowLinks, grades: isWell ? undefined : grades };
 }
 
 /**

@@ -1,4 +1,3 @@
-import { PROBLEMS_MAX } from '@meridian/core/protocol/extra-fields';
 import type { BackgroundTask } from '../../runtime/background-task.ts';
 import type { NodeContext } from '../context.ts';
 
@@ -12,8 +11,7 @@ export function listSetupWarnings({ backupWarnings, catalog, self, store }: Sour
   return warnings
     .filter(({ isForStrongOnly }) => !isForStrongOnly || holdsStrong())
     .map(({ text }) => text)
-    .concat(backupWarnings())
-    .slice(0, PROBLEMS_MAX);
+    .concat(backupWarnings());
 }
 
 /** Logs each warning when it appears. */

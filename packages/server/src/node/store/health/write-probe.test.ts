@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { SimulatedServer } from '../../../../../../test/simulation/ports/simulated-database.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
@@ -43,7 +41,7 @@ describe('a store that takes no writes', () => {
         cluster.disk('eu-1').isFull = true;
         // Strong ones are asked for before the stream brings them: that has to do.
         if (mode === 'strong')
-          cluster.passes = (_from, to, message) => !(to === 'eu-1' && message[KIND] === REPLICATION_BATCH);
+          cluster.passes = (_from, to, message) => !(to === 'eu-1' && message.kind === 'replicationBatch');
         await cluster.put('us-1', 'key', 'value', { in: 'written' });
         await cluster.time.sleep(5_000);
         // Of what comes behind a gap nothing is written: that it does not fail says nothing.

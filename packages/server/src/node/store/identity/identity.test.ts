@@ -1,7 +1,5 @@
 // @module-tag ci
 
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf, crashOntoOlderDisk, onCluster, type TestCluster, THREE_REGIONS } from '../../cluster.testing.ts';
 
@@ -57,7 +55,7 @@ describe('a store that was restored from an older disk', () => {
   it('gets back a write that only one peer has, although it stored quorum writes of others first', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       await restoreDiskThatOnlyEuIsAheadOf(cluster);
-      cluster.passes = (_from, _to, message) => message[KIND] !== REPLICATION_BATCH;
+      cluster.passes = (_from, _to, message) => message.kind !== 'replicationBatch';
       await cluster.start('us-1');
       const us = cluster.node('us-1');
       for (let at = 0; us.metrics().sequence <= 2; at++)

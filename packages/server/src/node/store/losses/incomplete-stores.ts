@@ -1,5 +1,5 @@
 import type { StoreId } from '@meridian/core/base/ids';
-import { INCOMPLETE_IDS_MAX } from '@meridian/core/protocol/extra-fields';
+import { INCOMPLETE_IDS_MAX } from '@meridian/core/protocol/calls/repair';
 import type { Store } from '../../../ports/store.ts';
 
 /** The metadata entry with the ids, oldest first, separated by spaces. */

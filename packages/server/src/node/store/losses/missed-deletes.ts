@@ -1,13 +1,12 @@
 import type { StoreName } from '@meridian/core/base/ids';
-import type { WireVector } from '@meridian/core/protocol/message-fields';
-import { vectorFromWire, vectorToWire } from '@meridian/core/protocol/vector-entries';
+import { type VectorEntries, vectorOf } from '@meridian/core/protocol/fields';
 import { EMPTY_VECTOR, join, type VersionVector } from '@meridian/core/record/causality/version-vector';
 import type { Store } from '../../../ports/store.ts';
 
 const MISSED_DELETES_ENTRY = 'missed-deletes';
 
 /** `upTo` is a version vector of the writes that this store had merged when it added the witnesses. */
-type StoredState = readonly [witnesses: readonly StoreName[], upTo: WireVector];
+type StoredState = readonly [witnesses: readonly StoreName[], upTo: VectorEntries];
 
 /**
  * While this store is away, its peers may delete a key and garbage-collect the tombstone, so that this store keeps the
@@ -36,14 +35,14 @@ export class MissedDeletes {
   /** The writes that count as deleted if `store` has merged them and lacks their key. None, unless it is a witness. */
   possiblyDeletedWrites(store: StoreName): VersionVector {
     const [witnesses, upTo] = parseState(this.state);
-    return witnesses.includes(store) ? vectorFromWire(upTo) : EMPTY_VECTOR;
+    return witnesses.includes(store) ? vectorOf(upTo) : EMPTY_VECTOR;
   }
 
   /** Adds witnesses. `claims` covers the writes that this store has merged so far, whose deletes it may have missed. */
   addWitnesses(stores: readonly StoreName[], claims: VersionVector): Promise<void> {
     return this.#change(([witnesses, upTo]) => [
       [...new Set([...witnesses, ...stores])],
-      vectorToWire(join(vectorFromWire(upTo), claims)),
+      [...join(vectorOf(upTo), claims)],
     ]);
   }
 

@@ -10,7 +10,7 @@ it.each([
   [4, 2 * 1024 * 1024, 2],
 ])('sends %i rows of %i bytes in %i messages, and adds up the responses', async (length, size, messages) => {
   const row = { key: storedKey('a'), bytes: new Uint8Array(size) };
-  const calls = stub<Calls>({ call: async () => ['eu-1.a', 2, 1] });
+  const calls = stub<Calls>({ call: async () => ({ changed: 2, conflicts: 1 }) });
   const sent = await sendRows(
     calls,
     'eu-1' as NodeName,

@@ -1,7 +1,6 @@
 import { splitIntoGroups } from '@meridian/core/base/groups';
 import type { NodeName } from '@meridian/core/base/ids';
-import { MERGE, mergeResult } from '@meridian/core/protocol/calls';
-import type { WireRows } from '@meridian/core/protocol/message-fields';
+import type { WireRows } from '@meridian/core/protocol/fields';
 import type { Calls } from '../../cluster/calls.ts';
 import type { RequestOptions } from '../../service/request.ts';
 import type { RowToMerge } from './merge-rows.ts';
@@ -31,7 +30,7 @@ export async function sendRows(
   let concurrent = 0;
   for (const chunk of splitIntoGroups(rows, MESSAGE_ROWS_MAX, MESSAGE_BYTES_MAX, ({ bytes }) => bytes.length)) {
     const entries: WireRows = chunk.map(({ key, bytes }) => [key, bytes] as const);
-    const [, changed, conflicts] = await calls.call(to, requestId, { timeoutMs }, [MERGE, entries], mergeResult);
+    const { changed, conflicts } = await calls.call(to, requestId, { timeoutMs }, { kind: 'merge', rows: entries });
     applied += changed;
     concurrent += conflicts;
   }

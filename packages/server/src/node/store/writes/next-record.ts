@@ -7,6 +7,7 @@
 
 import { MeridianError } from '@meridian/core/base/errors';
 import { plainKeyOf, type RecordKey, type Sequence, type StoreId } from '@meridian/core/base/ids';
+import type { RecordWrite } from '@meridian/core/protocol/calls/eventual';
 import { type Context, coveringVector, EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
 import {
   descends,
@@ -24,7 +25,6 @@ import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core
 import {
   dependsOnPresence,
   type Mutation,
-  type UpdateSteps,
   type ValueToStore,
   writtenValueOf,
 } from '@meridian/core/record/mutation';
@@ -34,31 +34,12 @@ import { isNewConflict } from '@meridian/core/record/view/new-conflict';
 import { shownValues } from '@meridian/core/record/view/whole-values';
 import type { EditedRecord } from '@meridian/core/record/write/edit-record';
 import { RecordWriter, type WriteParameters } from '@meridian/core/record/write/record-writer';
-import { keepUnseenChanges, type RejectedOverlap } from '@meridian/core/record/write/unseen-writes';
+import { keepUnseenChanges } from '@meridian/core/record/write/unseen-writes';
 import type { UpdateDecision } from '../../../ports/store.ts';
 import type { WritePermit } from '../../runtime/deadline.ts';
 import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
 
-/** A mutation of one key, with what its writer had seen of this key (`context`) and of all keys (`session`). */
-export interface KeyWrite<MutationType = Mutation> {
-  readonly key: RecordKey;
-  readonly mutation: MutationType;
-  /**
-   * The versions of the key that the writer had seen, which a put or a delete replaces. Without a
-   * context, the write replaces all versions that this replica holds.
-   */
-  readonly context: Context | undefined;
-  /** The writer's session token: the writes of all keys that it had seen. It is stored with the value, for causal order across keys. */
-  readonly session: VersionVector;
-  /**
-   * Set for an update: whether its read found a value, and edits to apply after `mutation`. `context` is then the
-   * context of that read.
-   */
-  readonly update?: UpdateSteps | undefined;
-  /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
-  readonly siblings?: readonly Pick<NewValue, 'body' | 'contentType' | 'expiresAtMs'>[] | undefined;
-  /** Set if the client prefers a rejection to a conflict. Here, the client's region means this store. */
-  readonly rejectsOverlap?: RejectedOverlap | undefined;
+export interface KeyWrite<MutationType = Mutation> extends RecordWrite<MutationType> {
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
 }

@@ -2,8 +2,9 @@
 
 import { tmpdir } from 'node:os';
 import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
-import { WRITE, type WriteCall } from '@meridian/core/protocol/calls';
-import { REPLICATION_BATCH, REQUEST } from '@meridian/core/protocol/messages';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
+import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { encodeCompressedValue } from '@meridian/core/record/values/compressed-value';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../test/simulation/ports/seeded-random.ts';
@@ -12,7 +13,6 @@ import { type BackupNamespace, MergedRows } from '../../../restore/merge/merged-
 import { findRestorePointAt } from '../../../restore/points/restore-point.ts';
 import { listBackup } from '../../backup/listing.ts';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
-import { decodeForwardedWrite } from '../../eventual/forward-write.ts';
 import type { PortableRecord } from '../../service/replication.ts';
 import { EXACT, NODES, onStrongCluster } from '../../strong/registers/strong-cluster.testing.ts';
 
@@ -130,7 +130,7 @@ describe('a large value', () => {
         .node('ap-1')
         .service.keyValues.edit('default', 'counted', { kind: 'increment', by: 1 }, optionsOf());
       await cluster.settle();
-      cluster.passes = (from, _to, [kind]) => from !== 'us-1' || kind !== REPLICATION_BATCH;
+      cluster.passes = (from, _to, { kind }) => from !== 'us-1' || kind !== 'replicationBatch';
       for (const key of ['key', 'counted']) await cluster.put('us-1', key, SMALL);
       const records = (await changeFeed.after(0, 99, 'default')).changes.map(({ record }) => record);
       for (const { siblings } of records) expect(atob(siblings[0]?.body ?? '')).toContain(SMALL);
@@ -253,8 +253,12 @@ describe('a compressed value that is corrupt', () => {
       frame: encoder.encode('frame'),
     });
     const receive = (sent: Uint8Array) => {
-      const call: WriteCall = [WRITE, 'key' as RecordKey, sent, contentType, null, null, [], 'eventual', 0];
-      return decodeForwardedWrite([REQUEST, 1, 'test', 1_000, call], call).write.mutation;
+      const mutation = { kind: 'put', value: { body: sent, contentType, ttlMs: null } } as const;
+      const write = { key: 'key' as RecordKey, mutation, context: undefined, session: EMPTY_VECTOR };
+      const call = { kind: 'write', write, level: 'eventual' } as const;
+      const wire = encodeMessage({ kind: 'request', id: 1, requestId: 'test', timeoutMs: 1_000, call });
+      const request = decoded(wire);
+      return carries(request, 'write') && request.call.write.mutation;
     };
     expect(receive(body)).toMatchObject({ value: { body, contentType } });
     expect(() => receive(body.subarray(0, -1))).toThrow('a compressed value is corrupt');
@@ -277,6 +281,7 @@ describe('a compressed value that is corrupt', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       await cluster.node('us-1').service.namespaces.put('far', { mode, placement }, optionsOf());
       await cluster.settle();
+      cluster.simulated.injectsMalformedMessages = true;
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
       let corrupt = 0;

@@ -5,8 +5,6 @@ import { encodeQuestions } from '@meridian/core/consensus/codec/register-questio
 import { decodeReplies } from '@meridian/core/consensus/codec/register-reply-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import type { Accept, Member, Prepare, Query, Question } from '@meridian/core/consensus/paxos/messages';
-import { REGISTER } from '@meridian/core/protocol/calls';
-import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../cluster.testing.ts';
 import { entriesToRaiseFloor } from '../../store/metadata/register-floors.ts';
@@ -34,7 +32,14 @@ const accept = (round: number, members: Accept['members'] = [EU]): Accept => ({
 function greet({ peers }: AcceptorAlone, id: string): void {
   const peer = peers.get('eu-1' as NodeName);
   if (!peer) throw new Error('eu-1 is no peer');
-  peers.recordHello(peer, [HELLO, EU.name, id as StoreId, 5 as Sequence, true, []]);
+  peers.recordHello(peer, {
+    kind: 'hello',
+    storeName: EU.name,
+    storeId: id as StoreId,
+    sequence: 5 as Sequence,
+    isBootstrapped: true,
+    claims: [],
+  });
 }
 
 describe('an acceptor', () => {
@@ -159,11 +164,15 @@ describe('an acceptor', () => {
   it('replies to no peer that has not sent a hello', () =>
     onAcceptor(async (acceptor) => {
       const ask = () =>
-        acceptor.acceptor.onCall('eu-1' as NodeName, [REGISTER, [KEY], encodeQuestions([prepare(3)])], 100);
+        acceptor.acceptor.onCall(
+          'eu-1' as NodeName,
+          { kind: 'register', keys: [KEY], questions: encodeQuestions([prepare(3)]) },
+          100,
+        );
       expect(await codeOf(ask())).toBe('REPLICA_UNAVAILABLE');
       expect(acceptor.durable()).toBeUndefined();
       greet(acceptor, EU.id);
-      expect(await ask()).toMatchObject([acceptor.store.id, expect.anything()]);
+      expect(await ask()).toMatchObject({ storeId: acceptor.store.id, replies: expect.anything() });
       expect(acceptor.durable()?.promised).toEqual(ballot(3));
     }));
 
@@ -222,8 +231,8 @@ describe('an acceptor', () => {
       for (const key of keys.slice(0, 3)) await acceptor.answer({ ...accept(3), value: large }, key);
       const told = async (of: readonly (typeof KEY)[], question: Question) => {
         const questions = of.map(() => question);
-        const call = [REGISTER, of, encodeQuestions(questions)] as const;
-        const [, bytes] = await acceptor.acceptor.onCall('eu-1' as NodeName, call, 100);
+        const call = { kind: 'register', keys: of, questions: encodeQuestions(questions) } as const;
+        const { replies: bytes } = await acceptor.acceptor.onCall('eu-1' as NodeName, call, 100);
         return decodeReplies(bytes, questions).map((reply) => reply?.kind);
       };
       expect(await told(keys, query())).toEqual(['held', 'held', undefined, 'held']);

@@ -1,5 +1,4 @@
 import type { NodeName, Sequence, StoreId, StoreName } from '@meridian/core/base/ids';
-import { HELLO } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { onAcceptor } from './durable-acceptor.testing.ts';
 
@@ -26,7 +25,15 @@ describe('the ids by which a store knows the others', () => {
       const { known, peers } = acceptor.restarted();
       expect(known.idOf(EU)).toBe(SECOND);
       const peer = peers.get('eu-1' as NodeName);
-      if (peer) peers.recordHello(peer, [HELLO, EU, 'eu-1.dddd' as StoreId, 5 as Sequence, true, []]);
+      if (peer)
+        peers.recordHello(peer, {
+          kind: 'hello',
+          storeName: EU,
+          storeId: 'eu-1.dddd' as StoreId,
+          sequence: 5 as Sequence,
+          isBootstrapped: true,
+          claims: [],
+        });
       expect(known.idOf(EU)).toBe('eu-1.dddd');
     }));
 
@@ -34,7 +41,15 @@ describe('the ids by which a store knows the others', () => {
     onAcceptor(async ({ known, peers, store }) => {
       const peer = peers.get('eu-1' as NodeName);
       if (!peer) throw new Error('eu-1 is no peer');
-      const greeted = (id: StoreId) => peers.recordHello(peer, [HELLO, EU, id, 5 as Sequence, true, []]);
+      const greeted = (id: StoreId) =>
+        peers.recordHello(peer, {
+          kind: 'hello',
+          storeName: EU,
+          storeId: id,
+          sequence: 5 as Sequence,
+          isBootstrapped: true,
+          claims: [],
+        });
       await known.recordStoreId(FIRST);
       greeted(FIRST);
       expect(known.idOf(EU)).toBe(FIRST);

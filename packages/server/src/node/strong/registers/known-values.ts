@@ -2,7 +2,7 @@
 // messages (*questions*) with the help of each key's *base*: the latest value of the key that the proposer has.
 // - An accept is sent as a delta against the base.
 // - A prepare or a query (a read) carries the base's hash, so that the replica can omit that value from its reply.
-// `known` lists these deltas and hashes as [index of the question, is a delta, bytes].
+// `known` lists these deltas and hashes.
 
 import { sameBytes } from '@meridian/core/base/bytes';
 import type { RecordKey } from '@meridian/core/base/ids';
@@ -10,7 +10,7 @@ import { decodeRegister, decodeValueLazily } from '@meridian/core/consensus/code
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import { compareBallots, sameBallot } from '@meridian/core/consensus/paxos/ballot';
 import type { PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
-import type { KnownValues } from '@meridian/core/protocol/extra-fields';
+import type { KnownValue } from '@meridian/core/protocol/calls/consensus';
 import { applyDelta, computeDelta } from '@meridian/core/replication/delta';
 import { MESSAGE_BYTES_MAX } from '../../../ports/transport.ts';
 import { LARGE_BYTES } from '../../runtime/limits.ts';
@@ -24,7 +24,7 @@ type Dependencies = Pick<NodeContext, 'hashes' | 'links' | 'localStore'>;
 export interface ShortenedBatch {
   /** An accept that is sent as a delta is replaced here by a query, so that it can never be mistaken for an accept of another value. */
   readonly questions: readonly Question[];
-  readonly known: KnownValues;
+  readonly known: readonly KnownValue[];
   /** The values that `known` refers to, by the index of their question. */
   readonly bases: ReadonlyMap<number, Uint8Array>;
 }
@@ -36,7 +36,7 @@ export function shortenBatch(
   originalQuestions: readonly Question[],
 ): ShortenedBatch | undefined {
   const { hashes, links } = context;
-  let shortBatch: { questions: Question[]; known: KnownValues[number][]; bases: Map<number, Uint8Array> } | undefined;
+  let shortBatch: { questions: Question[]; known: KnownValue[]; bases: Map<number, Uint8Array> } | undefined;
   originalQuestions.forEach((question, index) => {
     const isAccept = question.kind === 'accept';
     if (isAccept && encodedProposalValue(question).length < links.limits.deltaBytesMin) return;
@@ -50,7 +50,7 @@ export function shortenBatch(
     if (!deltaOrHash) return;
     shortBatch ??= { questions: [...originalQuestions], known: [], bases: new Map() };
     if (isAccept) shortBatch.questions[index] = { kind: 'query', members: question.members };
-    shortBatch.known.push([index, isAccept, deltaOrHash]);
+    shortBatch.known.push({ questionIndex: index, isDelta: isAccept, deltaOrHash });
     shortBatch.bases.set(index, base.bytes);
   });
   return shortBatch;
@@ -89,7 +89,7 @@ export async function expandBatch(
   { hashes, localStore }: Dependencies,
   keys: readonly RecordKey[],
   sent: readonly Question[],
-  known: KnownValues,
+  known: readonly KnownValue[],
 ): Promise<readonly (Question | undefined)[]> {
   const questions: (Question | undefined)[] = [...sent];
   const expand = async (index: number, delta: Uint8Array): Promise<void> => {
@@ -103,7 +103,9 @@ export async function expandBatch(
     if (bytes) [questions[index]] = decodeQuestions(bytes, 1);
   };
   await Promise.allSettled(
-    known.flatMap(([index, isDelta, delta]) => (isDelta && index < sent.length ? expand(index, delta) : [])),
+    known.flatMap(({ questionIndex, isDelta, deltaOrHash }) =>
+      isDelta && questionIndex < sent.length ? expand(questionIndex, deltaOrHash) : [],
+    ),
   );
   return questions;
 }
@@ -112,9 +114,9 @@ export async function expandBatch(
 export function omitKnownValues(
   { hashes }: Dependencies,
   replies: (PaxosReply | undefined)[],
-  known: KnownValues,
+  known: readonly KnownValue[],
 ): readonly number[] {
-  return known.flatMap(([index, isDelta, hash]) => {
+  return known.flatMap(({ questionIndex: index, isDelta, deltaOrHash: hash }) => {
     const reply = replies[index];
     if (isDelta || !reply || !('accepted' in reply) || !reply.accepted) return [];
     if (!sameBytes(hash, fingerprintOf(encodedProposalValue(reply.accepted), hashes))) return [];

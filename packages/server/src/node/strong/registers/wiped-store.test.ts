@@ -1,8 +1,7 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import type { ProposerId } from '@meridian/core/consensus/paxos/ballot';
-import { MERGE } from '@meridian/core/protocol/calls';
-import { REQUEST } from '@meridian/core/protocol/messages';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import { codeOf, crashOntoOlderDisk, THREE_REGIONS } from '../../cluster.testing.ts';
 import { isAccept, isChosenNotice } from './register-messages.testing.ts';
@@ -78,13 +77,17 @@ describe('a wiped store that comes back in a strong namespace', () => {
       const key = [...disk.durableKeys()].find((one) => one.endsWith('\0key')) as RecordKey;
       const accepted = { ballot: { round: 99, proposer: 'ap-1.a/b' as ProposerId }, value: writtenValue(9) };
       const row = encodeRegister({ promised: accepted.ballot, accepted, committed: undefined, isHearsay: false });
-      cluster.simulated.network.send('ap-1' as NodeName, 'us-1' as NodeName, [
-        REQUEST,
-        900_001,
-        'test',
-        1_000,
-        [MERGE, [[key, row]]],
-      ]);
+      cluster.simulated.network.send(
+        'ap-1' as NodeName,
+        'us-1' as NodeName,
+        encodeMessage({
+          kind: 'request',
+          id: 900_001,
+          requestId: 'test',
+          timeoutMs: 1_000,
+          call: { kind: 'merge', rows: [[key, row]] },
+        }),
+      );
       const stored = () => decodeRegister(disk.durableRecord(key) as Uint8Array);
       while (stored().promised.round < 99) await cluster.time.sleep(1);
       expect(stored()).toMatchObject({ isHearsay: true });

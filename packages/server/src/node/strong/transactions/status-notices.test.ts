@@ -1,6 +1,5 @@
 import { type NamespaceId, type NodeName, type RecordKey, recordKey } from '@meridian/core/base/ids';
-import { SENT_HOT_KEYS_MAX } from '@meridian/core/protocol/extra-fields';
-import type { Decided } from '@meridian/core/protocol/messages';
+import { type Message, SENT_HOT_KEYS_MAX } from '@meridian/core/protocol/messages';
 import { expect, it } from 'vitest';
 import { PING_MS } from '../../runtime/limits.ts';
 import { onStore, type StoreAlone } from '../../store/store.testing.ts';
@@ -33,14 +32,15 @@ async function afterTelling({ clock, time }: StoreAlone, tell: (notices: StatusN
         })),
       get: () => ({ region: 'eu' }),
     },
-    links: { send: (node: number, notice: Decided): void => others[node]?.receive(notice) },
+    links: { send: (node: number, notice: Message<'decided'>): void => others[node]?.receive(notice) },
   };
   const start = () => {
     const [statusCache, hot] = [new StatusCache(), [] as RecordKey[]];
     const intentProposer = { replicasOf: () => ({ roundMs: 10, farthestMs: () => 20 }) };
     const notices = new StatusNotices(context as never, { statusCache, intentProposer } as never);
     const onHotNotice = (key: RecordKey) => hot.push(key);
-    const receive = (notice: Decided) => notices.onDecided(SENDER, notice, { onHotNotice, onUsedNotice: onHotNotice });
+    const receive = (notice: Message<'decided'>) =>
+      notices.onDecided(SENDER, notice, { onHotNotice, onUsedNotice: onHotNotice });
     return { notices, statusCache, hot, receive };
   };
   const others = [start(), start()] as const;

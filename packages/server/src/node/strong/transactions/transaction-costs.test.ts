@@ -2,9 +2,8 @@
 
 import { decodeQuestions, encodeQuestions } from '@meridian/core/consensus/codec/register-question-codec';
 import type { Question } from '@meridian/core/consensus/paxos/messages';
-import { REGISTER, REGISTER_FIELD } from '@meridian/core/protocol/calls';
-import { PING, PONG, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
-import { carries } from '@meridian/core/protocol/messages.testing';
+import { carries, decoded } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import { optionsOf, type Regions, type TestCluster, THREE_REGIONS, valuesOf } from '../../cluster.testing.ts';
 import { isAccept } from '../registers/register-messages.testing.ts';
@@ -30,13 +29,8 @@ function withAccounts(writer: string, play: (cluster: TestCluster) => Promise<vo
 function questionsFrom({ simulated }: TestCluster, node: string): readonly (readonly Question['kind'][])[] {
   const sent: Question['kind'][][] = [];
   simulated.network.inspect = (from, to, message) => {
-    if (from !== node || to !== 'eu-1' || !carries(message, REGISTER)) return;
-    sent.push(
-      decodeQuestions(
-        message[REQUEST_FIELD.call][REGISTER_FIELD.questions],
-        message[REQUEST_FIELD.call][REGISTER_FIELD.keys].length,
-      ).map(({ kind }) => kind),
-    );
+    if (from !== node || to !== 'eu-1' || !carries(message, 'register')) return;
+    sent.push(decodeQuestions(message.call.questions, message.call.keys.length).map(({ kind }) => kind));
   };
   return sent;
 }
@@ -70,7 +64,7 @@ describe('a read for update', () => {
 
   it('does not trust the values that come with cached ballots', () =>
     withAccounts('us-1', async (cluster) => {
-      cluster.passes = (_from, to, [kind]) => to !== 'us-1' || kind === PING || kind === PONG;
+      cluster.passes = (_from, to, { kind }) => to !== 'us-1' || kind === 'ping' || kind === 'pong';
       await transact(cluster, 'eu-1', TRANSFER);
       await cluster.time.sleep(100);
       cluster.passes = () => true;
@@ -133,18 +127,17 @@ describe('tidying', () => {
 async function dieInTransfer(cluster: TestCluster, node: string, count: number): Promise<void> {
   const { network } = cluster.simulated;
   const send = network.send.bind(network);
-  network.send = (from, to, message) => {
-    if (from !== node) return send(from, to, message);
-    if (!carries(message, REGISTER) || !isAccept(message)) return true;
-    const [, keys, bytes] = message[REQUEST_FIELD.call];
+  network.send = (from, to, wire) => {
+    if (from !== node) return send(from, to, wire);
+    const message = decoded(wire);
+    if (!carries(message, 'register') || !isAccept(message)) return true;
+    const { keys, questions: bytes } = message.call;
     const questions = encodeQuestions(decodeQuestions(bytes, keys.length).slice(0, count));
-    return send(from, to, [
-      REQUEST,
-      message[REQUEST_FIELD.id],
-      message[REQUEST_FIELD.requestId],
-      message[REQUEST_FIELD.timeoutMs],
-      [REGISTER, keys.slice(0, count), questions],
-    ]);
+    return send(
+      from,
+      to,
+      encodeMessage({ ...message, call: { kind: 'register', keys: keys.slice(0, count), questions } }),
+    );
   };
   transact(cluster, node, TRANSFER).catch(() => undefined);
   await cluster.time.sleep(200);

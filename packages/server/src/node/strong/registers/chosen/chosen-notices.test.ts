@@ -1,6 +1,4 @@
 import { decodeRegister } from '@meridian/core/consensus/codec/register-codec';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { CHOSEN, CHOSEN_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isChosenNotice } from '../register-messages.testing.ts';
@@ -13,7 +11,7 @@ const PLACEMENT = { placement: { us: 1, eu: 1, ap: 1 } };
 function watchNews(cluster: TestCluster): { readonly to: string; readonly count: number }[] {
   const seen: { readonly to: string; readonly count: number }[] = [];
   cluster.passes = (_from, to, message) => {
-    if (message[KIND] === CHOSEN) seen.push({ to, count: message[CHOSEN_FIELD.keys].length });
+    if (message.kind === 'chosen') seen.push({ to, count: message.keys.length });
     return true;
   };
   return seen;
@@ -77,7 +75,7 @@ describe('notices of what was chosen', () => {
 
   it('can be lost: the stream brings the value later', () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
-      cluster.passes = (_from, _to, message) => message[KIND] !== CHOSEN;
+      cluster.passes = (_from, _to, message) => message.kind !== 'chosen';
       await clients.put('us-1', 'key', 'one');
       await clients.put('us-1', 'key', 'two');
       await cluster.time.sleep(200);
@@ -92,7 +90,7 @@ describe('notices of what was chosen', () => {
   it('that come late or twice do not bring back older values', { tags: 'ci' }, () =>
     onStrongCluster(FOUR, PLACEMENT, async (clients, cluster) => {
       cluster.simulated.network.weather = { loss: 0, duplication: 0.5, reordering: 0.5, jitterMs: 20 };
-      cluster.passes = (_from, _to, message) => !isChosenNotice(message) || message[KIND] === CHOSEN;
+      cluster.passes = (_from, _to, message) => !isChosenNotice(message) || message.kind === 'chosen';
       let shown = -1;
       for (let at = 0; at < 40; at++) {
         await clients.put('us-1', 'key', `${at}`);

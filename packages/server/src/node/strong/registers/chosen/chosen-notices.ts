@@ -1,10 +1,8 @@
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
-import { wholeNumber } from '@meridian/core/base/shape';
 import { isInCatalog } from '@meridian/core/cluster/definitions/namespace-definition';
 import { type Ballot, type ProposerId, proposerStoreOf } from '@meridian/core/consensus/paxos/ballot';
-import { EXTRA, readExtraField, withExtras } from '@meridian/core/protocol/extra-fields';
-import { CHOSEN, type ChosenBallots } from '@meridian/core/protocol/messages';
+import type { Message } from '@meridian/core/protocol/messages';
 import type { Peer } from '../../../cluster/peer.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { ChosenFlags } from './chosen-flags.ts';
@@ -95,9 +93,8 @@ export class ChosenNotices {
   }
 
   /** Handles a peer's notice: flags each ballot in it as chosen, if this store holds the key. */
-  onChosen(peer: Peer, notice: ChosenBallots, listener: ChosenListener): void {
-    const [, proposer, keys, rounds] = notice;
-    peer.notices.onNotice(readExtraField(notice, EXTRA.notices, wholeNumber) ?? 0, this.#context.clock.monotonicMs());
+  onChosen(peer: Peer, { proposer, keys, rounds, notices = 0 }: Message<'chosen'>, listener: ChosenListener): void {
+    peer.notices.onNotice(notices, this.#context.clock.monotonicMs());
     const isReportedByProposer = proposerStoreOf(proposer) === peer.storeId;
     keys.forEach((key, at) => {
       const round = rounds[at];
@@ -135,8 +132,7 @@ export class ChosenNotices {
     if (!noticeCounts) return;
     for (const [proposer, { keys, rounds }] of byProposer) {
       noticeCounts.sent += 1;
-      if (links.send(node, withExtras([CHOSEN, proposer, keys, rounds], [[EXTRA.notices, noticeCounts.sent]])))
-        continue;
+      if (links.send(node, { kind: 'chosen', proposer, keys, rounds, notices: noticeCounts.sent })) continue;
       this.#flags.onNoticeMissed();
       peers.onUndeliveredNotice();
     }

@@ -1,5 +1,3 @@
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { REPLICATION_BATCH, REPLICATION_BATCH_FIELD } from '@meridian/core/protocol/messages';
 import { describe, expect, it } from 'vitest';
 import { optionsOf, type TestCluster, THREE_REGIONS } from '../../../cluster.testing.ts';
 import { isAccept } from '../register-messages.testing.ts';
@@ -12,8 +10,8 @@ function watchStream(cluster: TestCluster, passes: typeof cluster.passes = () =>
   const seen: string[] = [];
   cluster.passes = (from, to, message) => {
     const isPassed = passes(from, to, message);
-    if (message[KIND] === REPLICATION_BATCH && isPassed)
-      for (const [key] of message[REPLICATION_BATCH_FIELD.rows]) seen.push(`${key.split('\0')[1]}: ${from} to ${to}`);
+    if (message.kind === 'replicationBatch' && isPassed)
+      for (const [key] of message.rows) seen.push(`${key.split('\0')[1]}: ${from} to ${to}`);
     return isPassed;
   };
   return seen;

@@ -5,9 +5,7 @@ import { CATALOG_NAMESPACE, namespaceIdFor } from '@meridian/core/cluster/defini
 import { decodeRegister, encodeRegister } from '@meridian/core/consensus/codec/register-codec';
 import { proposerIdFor } from '@meridian/core/consensus/paxos/ballot';
 import { EMPTY_REGISTER, type Proposal, type RegisterState } from '@meridian/core/consensus/paxos/register';
-import { announcedUnstreamed, EXTRA, readExtraField } from '@meridian/core/protocol/extra-fields';
-import { KIND } from '@meridian/core/protocol/message-fields';
-import { PING, REQUEST, REQUEST_FIELD } from '@meridian/core/protocol/messages';
+import { decoded } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import { until } from '../../../../../../../test/simulation/scenarios/staging.testing.ts';
@@ -176,10 +174,7 @@ describe('a node that finishes the proposal of another', () => {
   async function warns(cluster: TestCluster): Promise<boolean> {
     let hasWarned = false;
     cluster.passes = (from, _to, message) => {
-      if (from === 'eu-1' && message[KIND] === PING)
-        hasWarned ||=
-          readExtraField(message, EXTRA.unstreamed, announcedUnstreamed)?.[announcedUnstreamed.field.registers] ===
-          true;
+      if (from === 'eu-1' && message.kind === 'ping') hasWarned ||= message.unstreamed?.registers === true;
       return true;
     };
     await cluster.time.sleep(10_000);
@@ -194,7 +189,7 @@ describe('a node that finishes the proposal of another', () => {
       await clients.put('us-1', 'key', 'one');
       await cluster.settle();
       await dieProposing(clients, cluster, 'key', 'two', ['eu-1']);
-      cluster.passes = (_from, _to, [kind]) => kind !== REQUEST;
+      cluster.passes = (_from, _to, { kind }) => kind !== 'request';
       await cluster.time.sleep(cutOffMs);
       expect(await warns(cluster)).toBe(isLate);
       expect(await clients.relaxed('ap-1', 'key')).toBe('two');
@@ -290,7 +285,7 @@ describe('a register whose proposer lives', () => {
       const { network } = cluster.simulated;
       const send = network.send.bind(network);
       network.send = (from, to, message) => {
-        if (from !== 'us-1' || !isChosenNotice(message)) return send(from, to, message);
+        if (from !== 'us-1' || !isChosenNotice(decoded(message))) return send(from, to, message);
         news.push(() => send(from, to, message));
         return true;
       };
@@ -311,7 +306,7 @@ describe('a register whose proposer lives', () => {
       await cluster.settle();
       let questions = 0;
       cluster.passes = (_from, _to, message) => {
-        if (message[KIND] === REQUEST && message[REQUEST_FIELD.requestId] === 'settle') questions += 1;
+        if (message.kind === 'request' && message.requestId === 'settle') questions += 1;
         return true;
       };
       await cluster.settle();

@@ -10,7 +10,6 @@
 
 import { namespaceIdOf, plainKeyOf, type RecordKey, recordKey } from '@meridian/core/base/ids';
 import { invariant } from '@meridian/core/base/invariant';
-import { decodeRegisterValue, encodeRegisterValue } from '@meridian/core/consensus/codec/register-codec';
 import { isAbsent, type RegisterValue, type TransactionAttempt } from '@meridian/core/consensus/paxos/register';
 import {
   applyCommittedIntent,
@@ -19,15 +18,8 @@ import {
   isCommitted,
   NO_MARKERS,
 } from '@meridian/core/consensus/transactions/markers';
-import { INSPECT, type InspectCall } from '@meridian/core/protocol/calls';
-import {
-  EXTRA,
-  type InspectResultWithOutcomes,
-  inspectResultWithOutcomes,
-  type ReportedOutcomes,
-  SENT_OUTCOMES_MAX,
-} from '@meridian/core/protocol/extra-fields';
-import { REQUEST_FIELD, type Request } from '@meridian/core/protocol/messages';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { ReportedOutcome } from '@meridian/core/protocol/calls/consensus';
 import { forwardRead } from '../../../routing/forward.ts';
 import type { Deadline } from '../../../runtime/deadline.ts';
 import { noReplicaHere } from '../../../runtime/errors.ts';
@@ -76,8 +68,6 @@ export interface PeekResult {
 
 /** Adds the last value that the replica has accepted, which may have the intent of an attempt that has since committed. */
 type PeekedHere = PeekResult & { readonly accepted: RegisterValue | null };
-
-const WANTS_OUTCOMES = [[EXTRA.wantsOutcomes, true]] as const;
 
 interface Collaborators {
   readonly reads: LeasedReads;
@@ -209,38 +199,35 @@ export class IntentReads {
 
   async #askReplica({ key, requestId, deadline }: OperationCall, isLinearizable: boolean): Promise<PeekResult> {
     const request = { requestId, deadline, level: 'strong', timeoutMs: deadline.timeoutMs } as const;
-    const call: InspectCall = [INSPECT, key, isLinearizable];
-    const { result } = await forwardRead(this.#context, key, call, inspectResultWithOutcomes, request, WANTS_OUTCOMES);
-    const [bytes, promisedRound, removalStamp, outcomes = []] = result;
-    for (const [id, isResolved] of outcomes)
+    const { result } = await forwardRead(this.#context, key, { kind: 'inspect', key, isLinearizable }, request);
+    for (const { id, isResolved } of result.outcomes ?? [])
       this.#collaborators.statusCache.recordStatus(id, isResolved ? 'resolved' : 'committed');
-    return { value: decodeRegisterValue(bytes), promisedRound, removalStamp };
+    return result;
   }
 
   /** Serves `readStoredValue` or `peek` for a node that is not a replica of the key. */
   async onInspect(
-    request: Request,
-    [, key, isLinearizable]: InspectCall,
+    { key, isLinearizable }: Call<'inspect'>,
+    requestId: string,
     deadline: Deadline,
-  ): Promise<InspectResultWithOutcomes> {
+  ): Promise<Result<'inspect'>> {
     if (!this.#context.catalog.isReplicaHere(key)) throw noReplicaHere();
-    const call = { key, requestId: request[REQUEST_FIELD.requestId], deadline };
+    const call = { key, requestId, deadline };
     const { value, promisedRound, removalStamp, accepted } = isLinearizable
       ? { value: await this.readStoredValue(call), promisedRound: 0, removalStamp: null, accepted: null }
       : await this.#peekHere(key, /* withRemovals */ true);
-    const result = [encodeRegisterValue(value), promisedRound, removalStamp] as const;
     const outcomes = this.#outcomesIn([accepted, value]);
-    return outcomes.length > 0 ? [...result, outcomes] : result;
+    return { value, promisedRound, removalStamp, outcomes: outcomes.length > 0 ? outcomes : undefined };
   }
 
-  /** Of the attempts with markers in `values`, lists those known to have committed, as [id, whether it is resolved]. */
-  #outcomesIn(values: readonly (RegisterValue | null)[]): ReportedOutcomes {
+  /** Of the attempts with markers in `values`, lists those known to have committed. */
+  #outcomesIn(values: readonly (RegisterValue | null)[]): readonly ReportedOutcome[] {
     const { statusCache } = this.#collaborators;
     const ids = values.flatMap((value) => {
       const { intent, commitMarkers } = value?.markers ?? NO_MARKERS;
       return (intent ? [intent.attempt, ...commitMarkers] : commitMarkers).map(({ id }) => id);
     });
     const committed = [...new Set(ids)].filter((id) => isCommitted(statusCache.statusOf(id)));
-    return committed.slice(0, SENT_OUTCOMES_MAX).map((id) => [id, statusCache.statusOf(id) === 'resolved']);
+    return committed.map((id) => ({ id, isResolved: statusCache.statusOf(id) === 'resolved' }));
   }
 }

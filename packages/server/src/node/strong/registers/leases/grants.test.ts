@@ -1,6 +1,5 @@
 import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
 import type { LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
-import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { describe, expect, it, vi } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { recordedLog } from '../../../recorded-log.testing.ts';
@@ -22,10 +21,12 @@ const start = (alone: StoreAlone, Kind: typeof Grants | typeof SharedGrants = Gr
 
 /** Asks for a lease, or renews it, and returns its number. `run` names the reader's process. */
 const ask = async (grants: Grantor, run = 'one', view = 'same', scope: LeaseScope = 'all') =>
-  (await grants.onLease('eu-1' as NodeName, [LEASE, READER, run, view, [SHOP]], scope))[0] ?? null;
+  (
+    await grants.onLease('eu-1' as NodeName, { kind: 'lease', reader: READER, run, view, namespaces: [SHOP] }, scope)
+  )[0] ?? null;
 const readersAt = (grants: Grantor, namespace: NamespaceId) => grants.leaseHoldersIn(namespace).map(({ id }) => id);
 const release = (grants: Grantor, run: string) =>
-  grants.onLease('eu-1' as NodeName, [LEASE, READER, run, '', []], 'all');
+  grants.onLease('eu-1' as NodeName, { kind: 'lease', reader: READER, run, view: '', namespaces: [] }, 'all');
 
 /** Asks with each heartbeat, and returns when a lease has just been granted. */
 async function untilGranted(grants: Grantor, { time }: StoreAlone): Promise<Grantor> {
@@ -91,7 +92,7 @@ describe.each([
     onLease(async (grants, alone) => {
       const { time } = alone;
       const grantedAtMs = time.nowMs;
-      const ended = grants.onEndLease([END_LEASE, READER, SHOP]).then(() => time.nowMs);
+      const ended = grants.onEndLease({ kind: 'endLease', reader: READER, namespace: SHOP }).then(() => time.nowMs);
       await time.sleep(PING_MS);
       await untilGranted(grants, alone);
       expect((await ended) - grantedAtMs).toBeCloseTo(LEASE_GRANTOR_MS, -1);
@@ -101,7 +102,7 @@ describe.each([
   it('goes on when a writer ends that of another reader', () =>
     onLease(async (grants, { time }) => {
       const number = await ask(grants);
-      const ended = grants.onEndLease([END_LEASE, 'ap-1.a' as StoreId, SHOP]);
+      const ended = grants.onEndLease({ kind: 'endLease', reader: 'ap-1.a' as StoreId, namespace: SHOP });
       await time.sleep(PING_MS);
       expect(await ask(grants)).toBe(number);
       await ended;

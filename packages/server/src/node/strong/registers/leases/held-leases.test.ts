@@ -33,7 +33,7 @@ function readerOn({ clock, store, time }: StoreAlone) {
       sharesStore: () => false,
       all: () => ['eu', 'ap'].map((region) => ({ region, storeName: `${region}-1` })),
     },
-    calls: { call: () => time.sleep(REPLY_MS).then(() => ['response', [facts.number]]) },
+    calls: { call: () => time.sleep(REPLY_MS).then(() => ({ answerId: 'response', numbers: [facts.number] })) },
   };
   const held = new HeldLeases(context as never, { fingerprint: () => facts.view } as never, new SeededRandom(1));
   const afterTick = async () => {

@@ -1,5 +1,6 @@
 import type { NamespaceId, NodeName, StoreId, StoreName } from '@meridian/core/base/ids';
-import { type LeaseCall, type LeaseList, RENEW_LEASES, type RenewLeasesCall } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
+import type { LeaseList } from '@meridian/core/protocol/calls/consensus';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../../../test/simulation/ports/seeded-random.ts';
 import { LeaseLists } from './lease-lists.ts';
@@ -7,23 +8,23 @@ import { LeaseRequests } from './lease-requests.ts';
 
 const PEER = { node: 'us-1' } as never;
 
-const listOf = (all: readonly string[], home: readonly string[] = ['home'], view = 'view'): LeaseList => [
-  'eu-1.a' as StoreId,
-  'run',
+const listOf = (all: readonly string[], home: readonly string[] = ['home'], view = 'view'): LeaseList => ({
+  reader: 'eu-1.a' as StoreId,
+  run: 'run',
   view,
-  [
-    [['eu-1' as StoreName], home as NamespaceId[]],
-    [null, all as NamespaceId[]],
+  groups: [
+    { scope: ['eu-1' as StoreName], namespaces: home as NamespaceId[] },
+    { scope: null, namespaces: all as NamespaceId[] },
   ],
-];
+});
 
 /** A reader and a grantor. A lease has the name of its namespace as its number, unless it is `ended`. */
 function pair() {
   const state = { nowMs: 0, ended: '', rejectsHome: false, bytes: 0, arrival: Promise.resolve() };
-  const onLease = (_from: NodeName, [, , , view, ids]: LeaseCall, scope: unknown) =>
+  const onLease = (_from: NodeName, { view, namespaces: ids }: Call<'lease'>, scope: unknown) =>
     view !== 'view' || (scope !== 'all' && state.rejectsHome) ? [] : ids.map((id) => (id === state.ended ? null : id));
   const lists = new LeaseLists({ monotonicMs: () => state.nowMs } as never, { onLease }, new SeededRandom(1));
-  const call = async (_to: string, _id: string, _ms: number, sent: RenewLeasesCall) => {
+  const call = async (_to: string, _id: string, _ms: number, sent: Call<'renewLeases'>) => {
     const { arrival } = state;
     const result = await lists.onRenew('eu-1' as NodeName, sent);
     state.bytes = JSON.stringify([sent, result]).length;
@@ -114,6 +115,8 @@ it('follows a list that only gains a namespace', async () => {
 it('renews no lease for a call that names another list than the last one', async () => {
   const { lists, ask } = pair();
   await ask(listOf(['a']));
-  expect(await lists.onRenew('eu-1' as NodeName, [RENEW_LEASES, 'other', null, null])).toEqual([null, []]);
+  expect(
+    await lists.onRenew('eu-1' as NodeName, { kind: 'renewLeases', listId: 'other', answerId: null, list: null }),
+  ).toEqual({ answerId: null, numbers: [] });
   expect(await ask(listOf(['a']))).toEqual(['home', 'a']);
 });

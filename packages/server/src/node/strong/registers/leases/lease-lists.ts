@@ -1,11 +1,6 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import {
-  LEASE,
-  type LeaseList,
-  type LeaseResult,
-  type RenewLeasesCall,
-  type RenewLeasesResult,
-} from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { LeaseList } from '@meridian/core/protocol/calls/consensus';
 import type { Clock } from '../../../../ports/clock.ts';
 import type { Random } from '../../../../ports/random.ts';
 import type { Grantor } from './grantor.ts';
@@ -21,7 +16,7 @@ const LIST_KEPT_MS = 60_000;
 export interface LeaseResponse {
   readonly id: string;
   /** For each namespace of the list, the number that identifies its lease, or `null` if the lease was denied. */
-  readonly numbers: LeaseResult;
+  readonly numbers: Result<'lease'>;
 }
 
 interface ReceivedList {
@@ -54,21 +49,21 @@ export class LeaseLists {
 
   /**
    * Renews the leases of the list `listId`. The call carries the `list` itself only until the reader has a response to
-   * it, and `responseId` names the response that the reader has. Returns one of:
-   * - `[id, numbers]`: a response that the reader does not have yet.
-   * - `null`: the lease numbers are still those of `responseId`.
-   * - `[null, []]`: the list is unknown here, so the reader must send it again.
+   * it, and `answerId` names the response that the reader has. Returns one of:
+   * - A response that the reader does not have yet.
+   * - `null`: the lease numbers are still those of `answerId`.
+   * - A response without an id: the list is unknown here, so the reader must send it again.
    */
-  async onRenew(from: NodeName, [, listId, responseId, list]: RenewLeasesCall): Promise<RenewLeasesResult> {
+  async onRenew(from: NodeName, { listId, answerId, list }: Call<'renewLeases'>): Promise<Result<'renewLeases'>> {
     if (list && this.#kept.get(from)?.id !== listId)
       this.#kept.set(from, { id: listId, list, response: undefined, usedAtMs: 0 });
     const kept = this.#kept.get(from);
-    if (!kept || kept.id !== listId) return [null, []];
+    if (!kept || kept.id !== listId) return { answerId: null, numbers: [] };
     kept.usedAtMs = this.#clock.monotonicMs();
     const numbers = await this.#grant(from, kept.list);
-    if (!kept.response || !areNestedListsEqual(kept.response.numbers, numbers))
+    if (!kept.response || !areListsEqual(kept.response.numbers, numbers))
       kept.response = { id: this.#random.id(RENEWAL_ID_LENGTH), numbers };
-    return kept.response.id === responseId ? null : [kept.response.id, numbers];
+    return kept.response.id === answerId ? null : { answerId: kept.response.id, numbers };
   }
 
   onTick(): void {
@@ -80,19 +75,37 @@ export class LeaseLists {
    * Asks the grantor once per scope (the values that a lease covers), and returns each namespace's lease number. `run`
    * is the id of the reader's process, and `view` is its hash of the layout and the store ids.
    */
-  async #grant(from: NodeName, [reader, run, view, groups]: LeaseList): Promise<LeaseResult> {
-    const granting = groups.map(async ([scope, namespaces]) => {
-      const numbers = await this.#grants.onLease(from, [LEASE, reader, run, view, namespaces], scope ?? 'all');
+  async #grant(from: NodeName, { reader, run, view, groups }: LeaseList): Promise<Result<'lease'>> {
+    const granting = groups.map(async ({ scope, namespaces }) => {
+      const numbers = await this.#grants.onLease(
+        from,
+        { kind: 'lease', reader, run, view, namespaces },
+        scope ?? 'all',
+      );
       return namespaces.map((_id, at) => numbers[at] ?? null);
     });
     return (await Promise.all(granting)).flat();
   }
 }
 
-type Nested = string | null | readonly Nested[];
+export function isSameLeaseList(one: LeaseList, other: LeaseList): boolean {
+  return (
+    one.reader === other.reader &&
+    one.run === other.run &&
+    one.view === other.view &&
+    areListsEqual(
+      one.groups,
+      other.groups,
+      (a, b) => areListsEqual(a.scope, b.scope) && areListsEqual(a.namespaces, b.namespaces),
+    )
+  );
+}
 
-export function areNestedListsEqual(one: Nested, other: Nested | undefined): boolean {
-  if (one === other) return true;
-  if (!Array.isArray(one) || !Array.isArray(other) || one.length !== other.length) return false;
-  return one.every((item, at) => areNestedListsEqual(item, other[at]));
+function areListsEqual<Item>(
+  one: readonly Item[] | null,
+  other: readonly Item[] | null,
+  isSame: (a: Item, b: Item) => boolean = Object.is,
+): boolean {
+  if (!one || !other) return one === other;
+  return one.length === other.length && one.every((item, at) => isSame(item, other[at] as Item));
 }

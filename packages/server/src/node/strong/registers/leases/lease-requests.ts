@@ -1,16 +1,11 @@
 import type { NodeName } from '@meridian/core/base/ids';
-import {
-  type LeaseList,
-  type LeaseResult,
-  RENEW_LEASES,
-  type RenewLeasesCall,
-  renewLeasesResult,
-} from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
+import type { LeaseList } from '@meridian/core/protocol/calls/consensus';
 import type { Random } from '../../../../ports/random.ts';
 import type { Peer } from '../../../cluster/peer.ts';
 import { LEASE_HOLDER_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
-import { areNestedListsEqual, type LeaseResponse, RENEWAL_ID_LENGTH } from './lease-lists.ts';
+import { isSameLeaseList, type LeaseResponse, RENEWAL_ID_LENGTH } from './lease-lists.ts';
 
 interface SentList {
   readonly id: string;
@@ -39,22 +34,27 @@ export class LeaseRequests {
   }
 
   /** Requests the leases of `list` from a node. Resolves with their numbers in list order, or with an empty array if the call fails. */
-  requestLeases({ node }: Peer, list: LeaseList): Promise<LeaseResult> {
+  requestLeases({ node }: Peer, list: LeaseList): Promise<Result<'lease'>> {
     return this.#renew(node, list).catch(() => []);
   }
 
-  async #renew(node: NodeName, list: LeaseList): Promise<LeaseResult> {
+  async #renew(node: NodeName, list: LeaseList): Promise<Result<'lease'>> {
     let sent = this.#sent.get(node);
-    if (!sent || !areNestedListsEqual(sent.list, list)) {
+    if (!sent || !isSameLeaseList(sent.list, list)) {
       sent = { id: this.#random.id(RENEWAL_ID_LENGTH), list, lastResponse: undefined };
       this.#sent.set(node, sent);
     }
     // An "unchanged" result refers to the response that this call names. Another response may arrive while the call is in flight.
     const lastResponse = sent.lastResponse;
-    const call: RenewLeasesCall = [RENEW_LEASES, sent.id, lastResponse?.id ?? null, lastResponse ? null : list];
-    const result = await this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call, renewLeasesResult);
+    const call: Call<'renewLeases'> = {
+      kind: 'renewLeases',
+      listId: sent.id,
+      answerId: lastResponse?.id ?? null,
+      list: lastResponse ? null : list,
+    };
+    const result = await this.#context.calls.call(node, 'lease', LEASE_HOLDER_MS, call);
     if (!result) return lastResponse?.numbers ?? [];
-    const [id, numbers] = result;
+    const { answerId: id, numbers } = result;
     // An id of `null` means that the grantor does not know the list, so the next call carries it in full.
     sent.lastResponse = id === null ? undefined : { id, numbers };
     return numbers;

@@ -1,7 +1,7 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import type { BlockingLease } from '@meridian/core/consensus/paxos/readers';
-import { END_LEASE, type EndLeaseCall, endLeaseResult } from '@meridian/core/protocol/calls';
+import type { Call } from '@meridian/core/protocol/calls';
 import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import type { NodeContext } from '../../../store/context.ts';
 import type { Grantor } from './grantor.ts';
@@ -69,7 +69,7 @@ export class LeaseRevoker {
    */
   async #callGrantor(key: RecordKey, { grantor, reader }: BlockingLease, requestId: string): Promise<boolean> {
     const { self, peers, calls } = this.#context;
-    const call: EndLeaseCall = [END_LEASE, reader, namespaceIdOf(key)];
+    const call: Call<'endLease'> = { kind: 'endLease', reader, namespace: namespaceIdOf(key) };
     try {
       if (grantor.name === self.store) return (await this.#grants.onEndLease(call)) === grantor.id;
     } catch (error) {
@@ -79,8 +79,7 @@ export class LeaseRevoker {
     }
     const node = peers.bestNodeOfStore(grantor.name)?.node;
     // The grantor may first wait for a whole lease duration (`LEASE_GRANTOR_MS`), so the timeout is twice that.
-    const response =
-      node && calls.call(node, requestId, 2 * LEASE_GRANTOR_MS, call, endLeaseResult).catch(() => undefined);
+    const response = node && calls.call(node, requestId, 2 * LEASE_GRANTOR_MS, call).catch(() => undefined);
     return (await response) === grantor.id;
   }
 }

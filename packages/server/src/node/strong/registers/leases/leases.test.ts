@@ -1,7 +1,7 @@
 // @module-tag ci
 
-import { LEASE, RENEW_LEASES } from '@meridian/core/protocol/calls';
 import { carries } from '@meridian/core/protocol/messages.testing';
+import { encodeMessage } from '@meridian/core/protocol/wire';
 import { describe, expect, it } from 'vitest';
 import type { Process } from '../../../../../../../test/simulation/cluster/member.ts';
 import type { SimulatedServer } from '../../../../../../../test/simulation/ports/simulated-database.ts';
@@ -56,7 +56,7 @@ describe('a strong namespace with local reads', () => {
       await cluster.settle();
       let asked = 0;
       cluster.simulated.network.inspect = (_from, _to, message) => {
-        asked += Number(carries(message, LEASE) || carries(message, RENEW_LEASES));
+        asked += Number(carries(message, 'lease') || carries(message, 'renewLeases'));
       };
       await cluster.settle();
       expect([await readsByLease(clients, 'eu-1'), asked]).toEqual([false, 0]);
@@ -68,8 +68,8 @@ describe('a strong namespace with local reads', () => {
         await cluster.time.sleep(20_000);
         const sent = { bytes: 0, renewals: 0 };
         cluster.simulated.network.inspect = (_from, _to, message) => {
-          sent.bytes += packSmall(message).length;
-          sent.renewals += Number(carries(message, RENEW_LEASES));
+          sent.bytes += packSmall(encodeMessage(message)).length;
+          sent.renewals += Number(carries(message, 'renewLeases'));
         };
         await cluster.time.sleep(4 * PING_MS);
         return { ...sent };

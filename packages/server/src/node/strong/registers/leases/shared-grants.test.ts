@@ -1,5 +1,4 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
-import { END_LEASE, LEASE } from '@meridian/core/protocol/calls';
 import { expect, it, vi } from 'vitest';
 import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import { manualClock, SILENT_LOG, stub } from '../../../store/context.testing.ts';
@@ -29,7 +28,9 @@ async function granting() {
     stub({ id: () => `${++ids}` }),
   );
   const ask = async (reader: StoreId, namespaces = [SHOP, BANK]) =>
-    (await grants.onLease('node' as NodeName, [LEASE, reader, 'run', 'view', namespaces], 'all')).map(Boolean);
+    (
+      await grants.onLease('node' as NodeName, { kind: 'lease', reader, run: 'run', view: 'view', namespaces }, 'all')
+    ).map(Boolean);
   for (clock.nowMs of [0, LEASE_GRANTOR_MS]) for (const reader of [EU, AP]) await ask(reader);
   const tickAfter = async (ms: number) => {
     clock.nowMs += ms;
@@ -42,7 +43,7 @@ async function granting() {
 
 it('ends only the lease of the named reader in the named namespace', async () => {
   const { grants, ask } = await granting();
-  await grants.onEndLease([END_LEASE, EU, SHOP]);
+  await grants.onEndLease({ kind: 'endLease', reader: EU, namespace: SHOP });
   expect([await ask(EU), await ask(AP)]).toEqual([
     [false, true],
     [true, true],
@@ -62,7 +63,7 @@ it.each([
   ['does not pause a reader because another one has renewed', AP, [EU]],
 ])('%s', async (_title, renewing, expected) => {
   const { grants, ask, tickAfter, readers } = await granting();
-  await grants.onEndLease([END_LEASE, EU, SHOP]);
+  await grants.onEndLease({ kind: 'endLease', reader: EU, namespace: SHOP });
   await ask(renewing);
   await tickAfter(LEASE_DENIAL_MS - 1);
   await ask(EU);
@@ -75,7 +76,13 @@ it.each([
 it('does not extend a lease for a request with another scope', async () => {
   const { grants, clock, tickAfter, readers } = await granting();
   clock.nowMs += 1;
-  expect(await grants.onLease('node' as NodeName, [LEASE, EU, 'run', 'view', [SHOP]], [])).toEqual([null]);
+  expect(
+    await grants.onLease(
+      'node' as NodeName,
+      { kind: 'lease', reader: EU, run: 'run', view: 'view', namespaces: [SHOP] },
+      [],
+    ),
+  ).toEqual([null]);
   await tickAfter(LEASE_GRANTOR_MS - 1);
   expect(readers(SHOP)).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import type { NamespaceId, NodeName, StoreId } from '@meridian/core/base/ids';
 import { isSameScope, type LeaseReader, type LeaseScope } from '@meridian/core/consensus/paxos/lease-scope';
-import type { EndLeaseCall, LeaseCall, LeaseResult } from '@meridian/core/protocol/calls';
+import type { Call, Result } from '@meridian/core/protocol/calls';
 import type { Random } from '../../../../ports/random.ts';
 import { LEASE_GRANTOR_MS } from '../../../runtime/limits.ts';
 import { inBackground, sleep } from '../../../runtime/timing.ts';
@@ -79,7 +79,11 @@ export class SharedGrants implements Grantor {
    * or `null` where the lease is denied or not in effect yet. An empty result denies all of them.
    * `view` is the reader's hash of the layout and the store ids. `mayGrant` requires it to equal this store's hash.
    */
-  async onLease(from: NodeName, [, reader, , view, namespaces]: LeaseCall, scope: LeaseScope): Promise<LeaseResult> {
+  async onLease(
+    from: NodeName,
+    { reader, view, namespaces }: Call<'lease'>,
+    scope: LeaseScope,
+  ): Promise<Result<'lease'>> {
     const nowMs = this.#context.clock.monotonicMs();
     // A proposer ends a lease if the reader does not acknowledge its write. If that reader still asks for leases, a new
     // one would block writes again. So it gets none in that namespace for a while.
@@ -125,7 +129,7 @@ export class SharedGrants implements Grantor {
   }
 
   /** Stops renewing a lease whose reader blocks a proposer. Resolves once the lease has expired. */
-  async onEndLease([, reader, namespace]: EndLeaseCall): Promise<StoreId> {
+  async onEndLease({ reader, namespace }: Call<'endLease'>): Promise<StoreId> {
     const isLeaseToEnd = (lease: StoredLease): boolean => lease.namespace === namespace && lease.reader === reader;
     const { id } = this.#context.store;
     const leases = await this.#updateLeases((oldLeases) =>

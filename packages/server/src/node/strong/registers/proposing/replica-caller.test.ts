@@ -34,11 +34,16 @@ class Bench {
       this.calls.push({ to, asked: questions.map(({ kind }, at) => `${kind} ${keys[at]?.split('\0')[1]}`) });
       return questions.map((question, at) => (keys[at] === key('lost') ? undefined : replyTo(question)));
     };
-    const call = async (to: NodeName, _requestId: string, _timeout: unknown, [, keys, bytes]: Call & { 0: 6 }) => {
+    const call = async (
+      to: NodeName,
+      _requestId: string,
+      _timeout: unknown,
+      { keys, questions: bytes }: Call<'register'>,
+    ) => {
       const questions = decodeQuestions(bytes, keys.length);
       const replies = take(to, keys, questions);
       if (this.isAway) throw new CallFailed('away', true);
-      return ['eu-1.b', encodeReplies(questions, replies)];
+      return { storeId: 'eu-1.b', replies: encodeReplies(questions, replies) };
     };
     const context = {
       self: { store: HERE },

@@ -5,7 +5,7 @@ import { proposerIdFor, RoundNumbers, ZERO_BALLOT } from '@meridian/core/consens
 import { floorBallot, NO_FLOOR } from '@meridian/core/consensus/paxos/floor';
 import type { Accept, Held, Member, PaxosReply, Question } from '@meridian/core/consensus/paxos/messages';
 import { startChanges, startRead } from '@meridian/core/consensus/paxos/proposer';
-import { REGISTERS_MAX } from '@meridian/core/protocol/calls';
+import { REGISTERS_MAX } from '@meridian/core/protocol/calls/consensus';
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../../ports/clock.ts';
 import { SLOW, WELL } from '../../../cluster/grade.ts';
