@@ -1,5 +1,7 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { SHAPES } from './test/shapes/shapes.ts';
+import { filesInShape } from './test/shapes/suites.ts';
 import { FailuresReporter } from './test/tiers/failures-reporter.ts';
 import { NotRunReporter } from './test/tiers/not-run-reporter.ts';
 import { ProgressReporter } from './test/tiers/progress-reporter.ts';
@@ -71,6 +73,13 @@ const projects = [
     ...WITHOUT_VITE,
     ...within(USUAL),
   },
+  ...SHAPES.map((shape) => ({
+    name: shape,
+    include: [...filesInShape(shape, process.env.TEST_TIER)],
+    isolate: false,
+    ...WITHOUT_VITE,
+    ...within(USUAL, { TEST_SHAPE: shape }),
+  })),
   { name: 'alone', include: ALONE, sequence: { groupOrder: 1 }, ...LONG },
   { name: 'containers', include: CONTAINERS, sequence: { groupOrder: 2 }, fileParallelism: false, ...LONG },
 ];

@@ -4,6 +4,7 @@ import { HedgeBudget } from '@meridian/client/sending/hedge-budget';
 import { RECORD_SEPARATOR } from '@meridian/core/base/streamed-batch';
 import type { Reply, ServedNode } from '@meridian/server/cli/served-node.testing';
 import { vi } from 'vitest';
+import { SHAPE } from '../shapes/shapes.ts';
 
 export const keys = (count: number) => Array.from({ length: count }, (_, at) => `k${at}`);
 export const values = (client: MeridianClient, count: number) =>
@@ -53,6 +54,8 @@ export function comparable(end: PromiseSettledResult<unknown>): string {
   return JSON.stringify(shown ?? 'none', (member, value) => {
     if (/^(context|valueContext|etag|time|expiresAt)$/.test(member)) return value && typeof value;
     if (member === 'tookMs') return typeof value;
+    // With neighbours, these depend on which replica responds first, and when.
+    if (SHAPE && /^(hops|replicasAnswered|stalenessMs)$/.test(member)) return typeof value;
     return typeof value === 'bigint' ? `${value}n` : value;
   });
 }

@@ -5,7 +5,8 @@
 
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Cluster, newCluster } from '../support/cluster.ts';
+import { newClusterInShape, startInShape } from '../shapes/process-shape.ts';
+import type { Cluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { RedisServerProcess } from '../support/redis/redis.ts';
 import { itRepliesAsTheOtherServer } from '../support/redis/redis-comparison.ts';
@@ -16,12 +17,8 @@ let redis: RedisServerProcess;
 let port: number;
 
 beforeAll(async () => {
-  [cluster, redis, port] = await Promise.all([
-    newCluster({ us: ['us-1'] }),
-    RedisServerProcess.start(),
-    freeBasePort(1),
-  ]);
-  await cluster.start('us-1', { args: ['--redis-listen', `127.0.0.1:${port}`] });
+  [cluster, redis, port] = await Promise.all([newClusterInShape(), RedisServerProcess.start(), freeBasePort(1)]);
+  await startInShape(cluster, { args: ['--redis-listen', `127.0.0.1:${port}`] });
   await cluster.client('us-1').putNamespace('exact', { mode: 'strong' });
   await cluster.client('us-1').putNamespace('last', { conflict: 'lww' });
 });

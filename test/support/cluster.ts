@@ -15,6 +15,8 @@ export interface NodeStore {
   readonly store: string;
   readonly storeName?: string | undefined;
   readonly cache?: string | undefined;
+  readonly zone?: string;
+  readonly capacity?: number;
 }
 
 /** Nodes by region. A node given as a string has an embedded store in its own directory. */

@@ -5,6 +5,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { join } from 'node:path';
+import { SHAPES } from '../shapes/shapes.ts';
+import { filesInShape } from '../shapes/suites.ts';
 import { refuse } from '../simulation/arguments.ts';
 import {
   ciTests,
@@ -52,7 +54,7 @@ async function tierPasses(): Promise<boolean> {
     case 'coverage':
       return quick('--coverage').finally(() => console.log(COVERAGE_REPORTS));
     case 'ci':
-      return vitest(chosenOf(ciTests()), [], { TEST_TIER: 'ci' });
+      return ci();
     case 'long':
       return vitest(chosenOf({ files: filesMatching(LONG_FILES) }));
     case 'release':
@@ -65,6 +67,15 @@ async function tierPasses(): Promise<boolean> {
 /** These tests hardly wait, and each further process would have to load and optimize the node's code again. */
 function quick(...options: readonly string[]): Promise<boolean> {
   return vitest(chosenOf(quickTests()), ['--maxWorkers=2', ...options], { TEST_TIER: 'quick' });
+}
+
+async function ci(): Promise<boolean> {
+  const hasPassed = await vitest(chosenOf(ciTests()), [], { TEST_TIER: 'ci' });
+  const inShapes = chosenOf({ files: [...new Set(SHAPES.flatMap((shape) => filesInShape(shape)))] });
+  if (inShapes.files.length === 0) return hasPassed;
+  console.log(`\nThe promises to users again, in a region of three nodes: ${SHAPES.join(', ')}.`);
+  const projects = SHAPES.map((shape) => `--project=${shape}`);
+  return (await vitest(inShapes, ['--maxWorkers=2', ...projects])) && hasPassed;
 }
 
 function chosenOf(tests: Selection): Selection {

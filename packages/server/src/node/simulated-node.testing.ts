@@ -1,14 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
+import { ShapedCluster } from '../../../../test/shapes/simulated-shape.ts';
 import { EPOCH_MS } from '../../../../test/simulation/ports/virtual-time.ts';
-import { optionsOf, type Regions, TestCluster } from './cluster.testing.ts';
+import { optionsOf, type Regions, type TestCluster } from './cluster.testing.ts';
 import type { MeridianNode } from './node.ts';
 import type { KeyMutation } from './service/key-values.ts';
 import type { RequestOptions } from './service/request.ts';
 import type { Service } from './service/service.ts';
 
 export interface NodeSetup {
-  /** The cluster. Calls go to its first node. Default: the one node `us-east-1`. */
+  /** The cluster. Calls go to its first node. Default: the one node `us-east-1`. `test/shapes` can give it neighbours. */
   readonly regions?: Regions | undefined;
   /** A cluster needs them to keep tokens and roles. Checking the permissions of clients is left to the front end. */
   readonly accessRules?: AccessRules | undefined;
@@ -154,7 +155,7 @@ class RunningCluster {
 
   static async start(setup: NodeSetup): Promise<RunningCluster> {
     const { regions = { 'us-east': 1 }, accessRules, httpAddress: http = '127.0.0.1:8001', prepare } = setup;
-    const cluster = new TestCluster(regions);
+    const cluster = ShapedCluster.of(regions);
     cluster.simulated.accessRules = accessRules;
     cluster.changeClusterFile((region) => ({
       ...region,

@@ -2,6 +2,7 @@ import type { AccessRules } from '@meridian/core/cluster/access/access-rules';
 import type { Verb } from '@meridian/core/cluster/access/grants';
 import { TRANSACTION_KEYS_MAX } from '@meridian/core/consensus/transactions/transaction';
 import { describe, expect, it, vi } from 'vitest';
+import { NEAREST_HOLDER } from '../../../../test/shapes/shapes.ts';
 import { sha256 } from '../adapters/system/sha256.ts';
 import { optionsOf } from '../node/cluster.testing.ts';
 import { openResp } from './resp.testing.ts';
@@ -20,9 +21,12 @@ const rules: AccessRules = {
 
 describe('a transaction in an eventual namespace', () => {
   it('makes one change of a key', async () => {
-    const { connect, service } = await openResp();
+    const { connect, node } = await openResp();
     await connect().pipeline('MULTI', 'SET hits 0 NX', 'INCR hits', 'EXPIRE hits 60', 'EXEC');
-    const { changes } = await service.changeFeed.after(0, 10, 'default', { requestId: '' });
+    const { changes } = await node.onCluster(async (cluster) => {
+      await cluster.settle();
+      return cluster.node(NEAREST_HOLDER).service.changeFeed.after(0, 10, 'default');
+    });
     expect(changes.map(({ record }) => record.siblings)).toEqual([
       [expect.objectContaining({ body: btoa('1'), expiresAtMs: expect.any(Number) })],
     ]);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { NEAREST_HOLDER } from '../../../../../test/shapes/shapes.ts';
 import { type CommandOptions, runCommand } from '../command-line.testing.ts';
 import { ServedNode } from '../served-node.testing.ts';
 
@@ -104,5 +105,7 @@ it.each(['touch k --forever', 'merge k {"a":2}'])('%s keeps its condition, and p
   await node.putNamespace('exact', { mode: 'strong' });
   await node.run('put k {"a":1} --namespace exact');
   expect((await node.run(`${line} --namespace exact --if-match v9.1`)).code).toBe(4);
-  expect((await node.run(`${line} --namespace exact --if-match * --receipt`)).err).toContain('strong at us-east-1');
+  expect((await node.run(`${line} --namespace exact --if-match * --receipt`)).err).toContain(
+    `strong at ${NEAREST_HOLDER}`,
+  );
 });

@@ -62,7 +62,7 @@ describe('import and export', () => {
     const { code, err } = await meridian('import', 'in.ndjson', '--prefix', 'p:');
     expect({ code, err }).toEqual({
       code: 0,
-      err: expect.stringMatching(/^imported 1,235 rows in .*\/s\n$/) as string,
+      err: expect.stringMatching(/^(?:import \d.*\n)*imported 1,235 rows in .*\/s\n$/) as string,
     });
     expect((await node.values()).size).toBe(1_235);
     expect(batches()).toHaveLength(3);

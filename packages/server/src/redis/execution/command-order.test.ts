@@ -126,6 +126,7 @@ describe.each(['eventual', 'strong'] as const)('a pipeline in a namespace of mod
       };
       cluster.crash('us-east-1');
       await cluster.start('us-east-1');
+      await cluster.settle();
     });
     await service.namespaces.put('shop', { mode, quotaBytes: 20_000 }, ADMIN);
     const sets = Array.from({ length: 10 }, (_none, at) => ['SET', `key${at}`, at === 7 ? 'x'.repeat(30_000) : '1']);

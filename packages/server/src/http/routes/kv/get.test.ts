@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { REPLICAS, SHAPE } from '../../../../../../test/shapes/shapes.ts';
 import { type Opened, openHttp } from '../../http.testing.ts';
 
 let opened: Opened;
@@ -65,7 +66,7 @@ describe('GET /kv/{key}', () => {
       region: 'us-east',
       store: expect.stringMatching(/^us-east-1\.\w+$/),
       level: 'quorum',
-      replicasAsked: 1,
+      replicasAsked: SHAPE === 'zone-down' ? 2 : REPLICAS,
     });
     expect((await call('GET', '/kv/a', { 'meridian-receipt': '0' })).headers['meridian-receipt']).toBeUndefined();
   });

@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { NEAREST_HOLDER, REPLICAS } from '../../../../../../test/shapes/shapes.ts';
 import { THREE_REGIONS } from '../../../node/cluster.testing.ts';
 import { JSON_HEADERS, type Opened, openHttp } from '../../http.testing.ts';
 
@@ -41,7 +42,7 @@ describe('/namespaces', () => {
       name: 'a',
       mode: 'eventual',
       conflict: 'siblings',
-      placement: 'all',
+      placement: REPLICAS === 1 ? 'all' : { 'us-east': REPLICAS },
       partitionBy: 'tag',
       defaultTtl: null,
       ledger: { keepSeconds: 7 * DAY_SECONDS },
@@ -178,7 +179,7 @@ describe('/namespaces/{ns}/ledger', () => {
     const { items } = (await opened.call('GET', '/namespaces/last/ledger/?key=a')).json();
     expect(items).toEqual([
       {
-        id: expect.stringMatching(/^us-east-1\.\w+:\d+$/),
+        id: expect.stringMatching(new RegExp(`^${NEAREST_HOLDER}\\.\\w+:\\d+$`)),
         key: 'a',
         value: { n: 1 },
         time: loser.time,
