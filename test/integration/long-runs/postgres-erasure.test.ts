@@ -1,3 +1,5 @@
+// @module-tag release/recovery
+
 import { setTimeout } from 'node:timers/promises';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import pg from 'pg';
