@@ -26,6 +26,15 @@ test('keeps both carts after a split', async ({ onTestFinished }) => {
   expect(new Set(cart.siblings.map(({ value }) => value))).toEqual(new Set(['rice', 'tea']));
 }, 60_000);
 
+test('keeps a cart when a zone fails', async ({ onTestFinished }) => {
+  const cluster = await startCluster({ zones: 3 });
+  onTestFinished(() => cluster.stop());
+
+  await cluster.client().put('cart', 'tea');
+  await cluster.stopNode('local-1');
+  expect((await cluster.client().get('cart')).value).toBe('tea');
+}, 60_000);
+
 test('keeps a login through a crash, until it expires', async ({ onTestFinished }) => {
   const cluster = await startCluster({ regions: ['us'], zones: 3, access: true });
   onTestFinished(() => cluster.stop());
