@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import type { StoreId } from '@meridian/core/base/ids';
+import type { Placement } from '@meridian/core/cluster/placement/layout';
 import { carries } from '@meridian/core/protocol/messages.testing';
 import { describe, expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, THREE_REGIONS } from '../cluster.testing.ts';
@@ -189,6 +190,24 @@ describe('an import of records', () => {
         ignored: 1,
         concurrent: 0,
       });
+    }));
+
+  it('rejects them at a node without a replica too, but takes the old value of a collected key', () =>
+    onCluster(THREE_REGIONS, async (cluster) => {
+      const { service } = cluster.node('us-1');
+      const importElsewhere = (records: readonly PortableRecord[]) =>
+        codeOf(cluster.node('eu-1').service.recordImport.importRecords(records, optionsOf()));
+      await service.namespaces.put('shop', { placement: { us: 1 } as Placement }, optionsOf());
+      await cluster.put('us-1', 'cart', 'full', { in: 'shop' });
+      await cluster.settle();
+      const exported = (await service.changeFeed.after(0, 100, 'shop')).changes.map((change) => change.record);
+      expect(await importElsewhere(exported)).toBe('no error');
+      expect(await importElsewhere(exported.map((one) => ({ ...one, key: 'other' })))).toBe('INVALID_BODY');
+      await service.keyValues.delete('shop', 'cart', undefined, optionsOf());
+      await cluster.time.sleep(60_000);
+      const { replicas } = await service.inspection.inspect('shop', 'cart', optionsOf());
+      expect(replicas[0]?.copy?.clock).toEqual({});
+      expect(await importElsewhere(exported)).toBe('no error');
     }));
 
   it.each(['eu-1', 'us-1'])('takes at %s a write that only one node of a shared store knows of', (at) =>

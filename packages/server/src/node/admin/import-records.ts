@@ -1,17 +1,8 @@
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
-import {
-  namespaceIdOf,
-  plainKeyOf,
-  type RecordKey,
-  recordKey,
-  type Sequence,
-  type StoreId,
-  type StoreName,
-  storeNameOf,
-} from '@meridian/core/base/ids';
+import { recordKey, type Sequence, type StoreId, type StoreName, storeNameOf } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
-import { covers, EMPTY_VECTOR, sequenceIn } from '@meridian/core/record/causality/version-vector';
-import { decodeVector, encodeRecord } from '@meridian/core/record/codec/record-codec';
+import { sequenceIn } from '@meridian/core/record/causality/version-vector';
+import { encodeRecord } from '@meridian/core/record/codec/record-codec';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { holdsValue } from '@meridian/core/record/view/key-parts';
 import type { Peer } from '../cluster/peer.ts';
@@ -24,11 +15,12 @@ import { scheduleComparisons } from '../store/metadata/comparison-schedule.ts';
 import type { RowToMerge } from '../store/rows/merge-rows.ts';
 import { type SendRowsResult, sendRows } from '../store/rows/send-rows.ts';
 import { rethrowAsMeridianError } from '../store/store-errors.ts';
+import { type ImportedRecord, rejectMisplacedDots } from './misplaced-dots.ts';
 import { parsePortableRecord } from './portable-record.ts';
 
 type Dependencies = Pick<
   NodeContext,
-  'appliedSequences' | 'calls' | 'catalog' | 'localStore' | 'peers' | 'self' | 'store'
+  'appliedSequences' | 'calls' | 'catalog' | 'clock' | 'localStore' | 'metrics' | 'peers' | 'self' | 'store'
 >;
 
 /** Rows that go to the same replicas. */
@@ -74,7 +66,7 @@ export class RecordImport implements ImportService {
    */
   async importRecords(records: readonly PortableRecord[], options: RequestOptions): Promise<ReplicateResult> {
     const rows: RowToMerge[] = [];
-    const importedRecords: { readonly key: RecordKey; readonly record: VersionedRecord }[] = [];
+    const importedRecords: ImportedRecord[] = [];
     const highestSequences = new Map<StoreId, Sequence>();
     const writesByNamespace = new Map<Namespace, PlannedWrite[]>();
     for (const portable of records) {
@@ -101,7 +93,7 @@ export class RecordImport implements ImportService {
       const rejection = await this.#quotaCheck.checkWrites(namespace, writes, options);
       if (rejection) throw rejection;
     }
-    await Promise.all(importedRecords.map(({ key, record }) => this.#rejectMisplacedDots(key, record)));
+    await rejectMisplacedDots(this.#context, importedRecords, options);
     const { applied, concurrent, unconfirmed } = await this.#mergeEverywhere(rows, options);
     if (unconfirmed > 0)
       throw new MeridianError(
@@ -133,34 +125,6 @@ export class RecordImport implements ImportService {
         );
       }
     }
-  }
-
-  /**
-   * Rejects an imported value that every store would silently drop as superseded.
-   * Example: the value has the dot (A, 7). This store has merged A's writes up to 10, but its record of the key does
-   * not include (A, 7). So that write was made for another key or for a dropped namespace of the same name, or was lost
-   * with a disk.
-   * Exception: the key has no record here, and may have been deleted and garbage collected. If the combined version
-   * vector of the namespace's collected records (`seen`) covers the dot, the value is ignored like any other old value.
-   */
-  async #rejectMisplacedDots(key: RecordKey, { siblings, changes }: VersionedRecord): Promise<void> {
-    const { catalog, appliedSequences, localStore } = this.#context;
-    if (!catalog.isHeldHere(key)) return;
-    // The record's values without tombstones, and its CRDT entries that apply to the whole key rather than to a field.
-    const entries = [...siblings.filter(({ body }) => body !== null), ...(changes?.keyLevelChanges ?? [])];
-    const alreadyMerged = entries.filter(({ dot }) => appliedSequences.appliedSequenceOf(dot.store) >= dot.sequence);
-    if (alreadyMerged.length === 0) return;
-    const bytes = await localStore.readBytes(key);
-    const localVector = bytes
-      ? decodeVector(bytes)
-      : (localStore.removalSummaryOf(namespaceIdOf(key))?.seen ?? EMPTY_VECTOR);
-    const misplacedEntry = alreadyMerged.find(({ dot }) => !covers(localVector, dot));
-    if (misplacedEntry === undefined) return;
-    const { store, sequence } = misplacedEntry.dot;
-    throw invalidBody(
-      'A record cannot be imported, because this cluster would discard its value as outdated: its version belongs to another key, to an earlier namespace of this name, or to a lost write. Write the value with a PUT instead.',
-      { key: plainKeyOf(key), store, sequence },
-    );
   }
 
   /**
