@@ -2,6 +2,7 @@
 // priority. A message without a response may be lost.
 
 import type { StoreId } from '../base/ids.ts';
+import { ADDRESS_LENGTH_MAX, LINK_CHANGE_LENGTH_MAX, LOGGED_REQUEST_ID_LENGTH_MAX } from '../base/request-limits.ts';
 import { channel } from './calls/operations.ts';
 import type { Call } from './calls.ts';
 import {
@@ -67,8 +68,9 @@ const permit = struct({
 });
 export type SentPermit = ValueOf<typeof permit>;
 
+export const FIGURES_LENGTH_MAX = 4000;
 /** The error of a failed call (errors.ts). `figuresJson` has its structured details. */
-const failure = struct({ code: text(64), detail: clampedText(1000), figuresJson: clampedText(4000) });
+const failure = struct({ code: text(64), detail: clampedText(1000), figuresJson: clampedText(FIGURES_LENGTH_MAX) });
 export type Failure = ValueOf<typeof failure>;
 
 export const MESSAGES = {
@@ -84,7 +86,7 @@ export const MESSAGES = {
     isBootstrapped: flag,
     claims: vectorEntries,
     // Where the sender serves clients: a host name of at most 253 characters, and a port.
-    httpAddress: extra(172, text(260)),
+    httpAddress: extra(172, text(ADDRESS_LENGTH_MAX)),
   }),
   ping,
   /** The response to a ping, whose `wallMs` it repeats. */
@@ -103,7 +105,7 @@ export const MESSAGES = {
       }),
     ),
     // New settings for emulated links, as the JSON body of `POST /admin/wan`. Such a pong responds to no ping.
-    changedLinks: extra(14, text(100_000)),
+    changedLinks: extra(14, text(LINK_CHANGE_LENGTH_MAX)),
   }),
   /**
    * Identifies the cluster that the sender's store belongs to (`StoreOrigin`), so that stores of different clusters do
@@ -175,7 +177,7 @@ export const MESSAGES = {
     // The call id, which the response repeats.
     id: wholeNumber,
     // The id of the client's request, for the logs.
-    requestId: clampedText(128),
+    requestId: clampedText(LOGGED_REQUEST_ID_LENGTH_MAX),
     // The time remaining until the caller's deadline.
     timeoutMs: wholeNumber,
     epoch,

@@ -2,7 +2,8 @@
 
 import type { MalformedBytes } from '@meridian/core/base/bytes';
 import { type Figures, isErrorCode, MeridianError } from '@meridian/core/base/errors';
-import type { Failure, Message } from '@meridian/core/protocol/messages';
+import { plainKeyOf, type RecordKey } from '@meridian/core/base/ids';
+import { type Failure, FIGURES_LENGTH_MAX, type Message } from '@meridian/core/protocol/messages';
 import { UnknownCall } from '@meridian/core/protocol/wire';
 
 export function failureResponse(id: number, failure: Failure): Message<'response'> {
@@ -30,13 +31,25 @@ export function malformedResponse({ detail }: MalformedBytes): MeridianError {
 
 export function encodeFailure(error: unknown): Failure {
   if (error instanceof MeridianError)
-    return { code: error.code, detail: error.message, figuresJson: JSON.stringify(error.figures) };
+    return { code: error.code, detail: error.message, figuresJson: encodeFigures(error.figures) };
   return {
     code: 'INTERNAL',
     detail:
       'Another node failed with an internal error while it handled this request. Find the cause in the logs of the other nodes, and please report this bug.',
     figuresJson: '{}',
   };
+}
+
+/** A key with many escaped characters does not fit. It is sent as `true`, which `withKeyRestored` replaces. */
+function encodeFigures(figures: Figures): string {
+  const json = JSON.stringify(figures);
+  return json.length > FIGURES_LENGTH_MAX && 'key' in figures ? JSON.stringify({ ...figures, key: true }) : json;
+}
+
+/** Completes the error of a call about `key`. */
+export function withKeyRestored<Thrown>(error: Thrown, key: RecordKey): Thrown | MeridianError {
+  if (!(error instanceof MeridianError) || error.figures.key !== true) return error;
+  return new MeridianError(error.code, error.message, { ...error.figures, key: plainKeyOf(key) });
 }
 
 export function decodeFailure({ code, detail, figuresJson }: Failure): MeridianError {
