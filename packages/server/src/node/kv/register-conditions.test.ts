@@ -103,6 +103,10 @@ describe('the condition of a change', () => {
     expect(await codeOfCondition(tags(65))).toBe('INVALID_PARAMETER');
   });
 
+  it('leaves out a version that is too high to be forwarded', () => {
+    expect(matching(`"v${2 ** 53 - 1}.1", "v${2 ** 53}.1"`)).toEqual(versions(2 ** 53 - 1));
+  });
+
   it('is made of whatever a client sends, or rejected', async () => {
     await fc.assert(
       fc.property(fc.string(), (header) => {

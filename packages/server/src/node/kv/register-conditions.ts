@@ -104,7 +104,9 @@ function conditionFromTags(namespace: Namespace, header: string, seen: number | 
     );
   for (const tag of tags) {
     const version = parseTagVersion(tag);
-    if (version !== undefined && formatRegisterEtag(namespace, version) === tag) versions.push(version);
+    // No key reaches a version beyond the safe integers, and nodes cannot send one to each other.
+    if (version !== undefined && Number.isSafeInteger(version) && formatRegisterEtag(namespace, version) === tag)
+      versions.push(version);
     if (versions.length > CONDITION_VERSIONS_MAX)
       throw new MeridianError(
         'INVALID_PARAMETER',

@@ -1,5 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { fieldContext } from '@meridian/core/protocol/context-fields';
+import { VECTOR_ENTRIES_MAX } from '@meridian/core/base/request-limits';
 import { type Context, OTHER_VALUE_DIGEST_OFFSET, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';
@@ -46,4 +47,16 @@ it.each<readonly [string, Context]>([
 ])('brings back the incarnation in the context of %s', (_name, context) => {
   const tokens = new Tokens(UNSIGNED);
   expect(tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toEqual(context);
+});
+
+it('rejects a context or session that names more stores than nodes can send each other', () => {
+  const tokens = new Tokens(UNSIGNED);
+  const vectorOf = (length: number) =>
+    new Map(Array.from({ length }, (_none, at) => [`s${at}.a` as StoreId, 1 as Sequence]));
+  const [largest, tooLarge] = [vectorOf(VECTOR_ENTRIES_MAX), vectorOf(VECTOR_ENTRIES_MAX + 1)];
+  expect(tokens.decodeSession(tokens.signSession(largest))).toEqual(largest);
+  expect(tokens.decodeContext(KEY, tokens.signContext(KEY, { vector: largest }))).toEqual({ vector: largest });
+  expect(() => tokens.decodeSession(tokens.signSession(tooLarge))).toThrow('names more than');
+  for (const context of [{ vector: tooLarge }, { vector, inherited: tooLarge }])
+    expect(() => tokens.decodeContext(KEY, tokens.signContext(KEY, context))).toThrow('names more than');
 });

@@ -4,6 +4,7 @@ import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
 import { KeyMap } from '@meridian/core/base/key-map';
 import { orUndefined } from '@meridian/core/base/or-undefined';
 import { decodeIncarnationEnd, encodeIncarnationEnd } from '@meridian/core/protocol/context-fields';
+import { VECTOR_ENTRIES_MAX } from '@meridian/core/base/request-limits';
 import { type Context, EMPTY_CONTEXT, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import type { Dot } from '@meridian/core/record/causality/dot';
 import { NO_TOTALS, readTotals, type Totals, writeTotals } from '@meridian/core/record/causality/totals';
@@ -181,6 +182,11 @@ export class Tokens implements SessionService {
         'INVALID_CONTEXT',
         'The causal context in the request is invalid: this cluster did not issue it for this key. Read the key again, and apply your change to its current value.',
       );
+    if (Math.max(context.vector.size, context.inherited?.size ?? 0) > VECTOR_ENTRIES_MAX)
+      throw new MeridianError(
+        'INVALID_CONTEXT',
+        `The causal context names more than ${VECTOR_ENTRIES_MAX} stores. Write the key without a context.`,
+      );
     return context;
   }
 
@@ -189,6 +195,15 @@ export class Tokens implements SessionService {
    * @throws INVALID_SESSION
    */
   decodeSession(text: string | undefined): VersionVector {
+    const token = this.#decodeSessionOfAnySize(text);
+    if (token.size <= VECTOR_ENTRIES_MAX) return token;
+    throw new MeridianError(
+      'INVALID_SESSION',
+      `The session token names more than ${VECTOR_ENTRIES_MAX} stores. Leave it out to begin a new session.`,
+    );
+  }
+
+  #decodeSessionOfAnySize(text: string | undefined): VersionVector {
     if (text === undefined || text === '') return EMPTY_VECTOR;
     const known = this.#sessionCache.get(text.slice(-SESSION_CACHE_KEY_LENGTH));
     if (known?.text === text) {
@@ -216,7 +231,8 @@ export class Tokens implements SessionService {
     const raise = (sequence: Sequence, store: StoreId): void => {
       if (sequence > (joined.get(store) ?? 0)) joined.set(store, sequence);
     };
-    for (const result of results) (result.unsignedSession ?? this.decodeSession(result.session)).forEach(raise);
+    for (const result of results)
+      (result.unsignedSession ?? this.#decodeSessionOfAnySize(result.session)).forEach(raise);
     return this.signSession(joined);
   }
 
