@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { JSON_DEPTH_MAX } from '@meridian/core/base/json/scanner';
-import { CONTENT_TYPE_LENGTH_MAX, KEY_BYTES_MAX, STEP_KEYS_MAX } from '@meridian/core/base/request-limits';
+import * as request from '@meridian/core/base/request-limits';
 import { RESULT_KEEP_MS } from '@meridian/core/base/write-id';
 import { REPLICAS_PER_REGION_MAX } from '@meridian/core/cluster/placement/layout';
 import { TTL_SECONDS_MAX } from '@meridian/core/cluster/placement/namespace';
@@ -79,7 +79,7 @@ const INTERNAL = [
 ];
 
 /** All other bounds of these modules must be on the page. */
-const bounds = numbersIn({ CONTENT_TYPE_LENGTH_MAX, KEY_BYTES_MAX, RESP_LIMITS, ...http, ...node });
+const bounds = numbersIn({ RESP_LIMITS, ...request, ...http, ...node });
 const constants = new Map([
   ...bounds,
   ...numbersIn({
@@ -101,7 +101,6 @@ const constants = new Map([
     LONG_THREADS_MAX,
     SCRIPT_HEAP_BYTES,
     STEP_BYTES_MAX,
-    STEP_KEYS_MAX,
     KEY_DISCOVERY_RETRIES_MAX,
     SPARE_THREADS,
     MERGE_BYTES_MAX,

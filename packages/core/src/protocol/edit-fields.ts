@@ -1,5 +1,6 @@
 // The wire form of an edit (a partial update).
 
+import { REMOVE_WITH_LENGTH_MAX } from '../base/request-limits.ts';
 import type { Edit } from '../record/edits/edit.ts';
 import { AMOUNT_LENGTH_MAX } from '../record/values/amount.ts';
 import {
@@ -34,7 +35,7 @@ const sentEdit = struct({
     // The amount that an increment adds. Other edits send '0'.
     by: text(AMOUNT_LENGTH_MAX),
     // The lowest allowed result of an increment, or the string that removes a field in a merge.
-    minOrRemoveWith: orUndefined(text(32)),
+    minOrRemoveWith: orUndefined(text(REMOVE_WITH_LENGTH_MAX)),
     max: orUndefined(text(32)),
     ttlMs: unused(null),
     // The patch of a merge, or the steps of an increment of fields.

@@ -1,9 +1,16 @@
 // The fields that several peer messages and calls share.
 
 import type { NamespaceId, NodeName, RecordKey, Sequence, StoreId, StoreName } from '../base/ids.ts';
+import {
+  CONTENT_TYPE_LENGTH_MAX,
+  KEY_BYTES_MAX,
+  RESERVATION_NAME_LENGTH_MAX,
+  VECTOR_ENTRIES_MAX,
+} from '../base/request-limits.ts';
 import type { ProposerId } from '../consensus/paxos/ballot.ts';
 import type { Floor } from '../consensus/paxos/floor.ts';
 import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '../record/causality/version-vector.ts';
+import { PATCH_FIELDS_MAX } from '../record/values/merge-json.ts';
 import {
   bytes,
   type Codec,
@@ -32,13 +39,15 @@ export const namespaceIds: Codec<readonly NamespaceId[]> = list(namespaceId, 100
 /** Reports about namespaces have a lower limit than calls. */
 export const reportedNamespaceId: Codec<NamespaceId> = text(80);
 /** A key without its namespace. */
-export const key: Codec<string> = text(1024);
-export const RECORD_KEY_LENGTH_MAX = 1200;
+export const key: Codec<string> = text(KEY_BYTES_MAX);
+/** Leaves room for the namespace id. */
+export const RECORD_KEY_LENGTH_MAX = KEY_BYTES_MAX + 176;
 /** A namespace id, NUL, and a key. */
 export const recordKey: Codec<RecordKey> = text(RECORD_KEY_LENGTH_MAX);
 export const RECORD_KEYS_MAX = 10_000;
 export const recordKeys: Codec<readonly RecordKey[]> = list(recordKey, RECORD_KEYS_MAX);
-export const contentType: Codec<string> = text(255);
+/** A stored record can have a longer one than a client may write. */
+export const contentType: Codec<string> = text(Math.max(CONTENT_TYPE_LENGTH_MAX, 255));
 export const proposer: Codec<ProposerId> = text(260);
 /** Identifies an *attempt*: one try to commit a transaction in a strong namespace. */
 export const attemptId: Codec<string> = text(32);
@@ -60,7 +69,7 @@ export function bytesOfRows(entries: WireRows): number {
 }
 
 /** A version vector as a list, for a receiver that would rather not build a map (`vectorOrReuse`). */
-export const vectorEntries = list(entry(storeId, sequence), STORES_MAX);
+export const vectorEntries = list(entry(storeId, sequence), VECTOR_ENTRIES_MAX);
 export type VectorEntries = ValueOf<typeof vectorEntries>;
 
 export const vector: Codec<VersionVector> = converted(vectorEntries, {
@@ -93,7 +102,7 @@ export function vectorOrReuse(previous: VersionVector, entries: VectorEntries): 
 }
 
 /** The name of a *reservation*, which makes other writes of a hot key wait between its holder's read and write. */
-export const reservationName: Codec<string> = text(64);
+export const reservationName: Codec<string> = text(RESERVATION_NAME_LENGTH_MAX);
 
 export const reservation = struct({
   // Whether the receiver is the *meeting node*, which orders the requests for the hot key, and does not forward them.
@@ -125,5 +134,5 @@ export const unusedTimeline = struct({
   knownMs: wholeNumber,
 });
 
-/** The resulting number of an increment, or several separated by commas (`EditResult.counter`). */
-export const counter: Codec<string | undefined> = orUndefined(text(1_000_000));
+/** The resulting number of an increment, or several separated by commas (`EditResult.counter`). Each has far fewer than 100 characters. */
+export const counter: Codec<string | undefined> = orUndefined(text(PATCH_FIELDS_MAX * 100));

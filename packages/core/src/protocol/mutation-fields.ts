@@ -1,5 +1,6 @@
 // The wire form of a forwarded write's mutation, and of the condition of a strong write.
 
+import { CONDITION_VERSIONS_MAX } from '../base/request-limits.ts';
 import { type Condition, versionsInCondition } from '../consensus/paxos/change.ts';
 import { DELETE, editsOf, type Mutation, type UpdateSteps, writtenValueOf } from '../record/mutation.ts';
 import { checkCompressed } from '../record/values/compressed-value.ts';
@@ -87,7 +88,7 @@ export function updateFromWire({ details }: SentMutation): UpdateSteps | undefin
 export const CONDITION_FIELDS = {
   conditionKind: oneOf<Condition['kind']>(['always', 'absent', 'present', 'versions', 'seen']),
   // `absent` and `seen` have at most one version. A 0 after it stands for `orRemoved`.
-  conditionVersions: list(wholeNumber, 64),
+  conditionVersions: list(wholeNumber, CONDITION_VERSIONS_MAX),
 };
 type SentCondition = StructOf<typeof CONDITION_FIELDS>;
 

@@ -2,6 +2,7 @@
 
 import { MalformedBytes } from '../../base/bytes.ts';
 import type { RecordKey } from '../../base/ids.ts';
+import { STEP_KEYS_MAX } from '../../base/request-limits.ts';
 import type { Context } from '../../record/causality/context.ts';
 import type { VersionVector } from '../../record/causality/version-vector.ts';
 import { DELETE, type Mutation, type UpdateSteps } from '../../record/mutation.ts';
@@ -40,7 +41,8 @@ import { MUTATION_FIELDS, mutationFromWire, mutationToWire, updateFromWire } fro
 
 /** The maximum number of reads or writes in one call. */
 export const BATCHED_CALLS_MAX = 256;
-const STEP_KEYS_MAX = 10_000;
+/** The protocol allows twice the keys that a node sends. */
+const STEP_LENGTH_MAX = 2 * STEP_KEYS_MAX;
 
 const readResult = struct({
   record: nullable(bytes),
@@ -242,7 +244,7 @@ export const EVENTUAL_CALLS = {
       // A reservation to acquire on the keys first. A call without keys releases it.
       reservationName: orUndefined(reservationName),
     },
-    nullable(struct({ storeId, stalenessMs, records: list(nullable(bytes), STEP_KEYS_MAX) })),
+    nullable(struct({ storeId, stalenessMs, records: list(nullable(bytes), STEP_LENGTH_MAX) })),
   ),
   /**
    * The second half: writes and reads keys in one transaction at their decider. The result has the record of each key
@@ -250,7 +252,7 @@ export const EVENTUAL_CALLS = {
    */
   writeStep: call(
     27,
-    { accesses: list(stepAccess, STEP_KEYS_MAX), ...REQUEST_FIELDS },
-    nullable(list(struct({ result: writeResult, record: nullable(bytes) }), STEP_KEYS_MAX)),
+    { accesses: list(stepAccess, STEP_LENGTH_MAX), ...REQUEST_FIELDS },
+    nullable(list(struct({ result: writeResult, record: nullable(bytes) }), STEP_LENGTH_MAX)),
   ),
 };

@@ -1,5 +1,12 @@
 // The calls for operators and backups, and the count of subscribers.
 
+import { NAME_LENGTH_MAX } from '../../base/ids.ts';
+import {
+  BACKUP_PUBLIC_KEY_LENGTH_MAX,
+  BACKUP_TARGET_LENGTH_MAX,
+  CHANNEL_NAME_BYTES_MAX,
+  CHANNELS_COUNTED_MAX,
+} from '../../base/request-limits.ts';
 import {
   bytes,
   clampedText,
@@ -34,7 +41,7 @@ export type ReportedLoad = ValueOf<typeof load>;
 const storage = struct({ engine: text(32), cache: nullable(struct({ reads: wholeNumber, hits: wholeNumber })) });
 export type ReportedStorage = ValueOf<typeof storage>;
 
-const backupTarget = text(2048);
+const backupTarget = text(BACKUP_TARGET_LENGTH_MAX);
 
 /** The state of a store's backup to one target. */
 const storeBackup = struct({
@@ -64,7 +71,7 @@ const cutStep = oneOf(['lead', 'lead-now', 'prepare', 'hold', 'copy', 'release',
 export type CutStep = ValueOf<typeof cutStep>;
 
 /** A channel's name or a pattern, encoded as one character per byte. */
-export const channel = text(1024);
+export const channel = text(CHANNEL_NAME_BYTES_MAX);
 
 export const OPERATION_CALLS = {
   /** Asks for the size and the sequence of a node's store. */
@@ -109,9 +116,9 @@ export const OPERATION_CALLS = {
     14,
     {
       target: nullable(backupTarget),
-      publicKey: nullable(text(4096)),
+      publicKey: nullable(text(BACKUP_PUBLIC_KEY_LENGTH_MAX)),
       // The target's region.
-      region: optional(text(63)),
+      region: optional(text(NAME_LENGTH_MAX)),
     },
     list(storeBackup, BACKUP_TARGETS_MAX),
   ),
@@ -135,9 +142,9 @@ export const OPERATION_CALLS = {
       // Redis's three kinds: by SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
       subscriptionKind: oneOf(['channel', 'shard', 'pattern']),
       // `null` requests all names.
-      names: nullable(list(channel, 10_000)),
+      names: nullable(list(channel, CHANNELS_COUNTED_MAX)),
       prefix: channel,
     },
-    list(entry(channel, wholeNumber), 10_000),
+    list(entry(channel, wholeNumber), CHANNELS_COUNTED_MAX),
   ),
 };

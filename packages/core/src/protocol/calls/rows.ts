@@ -1,5 +1,6 @@
 // The calls that send, fetch and scan stored rows outside the replication streams.
 
+import { KEY_BYTES_MAX } from '../../base/request-limits.ts';
 import type { ResetReason } from '../../replication/watch/checkpoint.ts';
 import { EXISTING, EXPIRED, type SourceOffset, WRITTEN } from '../../replication/watch/offset.ts';
 import {
@@ -83,7 +84,7 @@ const watchOffset: Codec<SourceOffset> = struct({
   timeMs: wholeNumber,
   expiredUpTo: sequence,
   untracedRemovalTimeSum: nullable(wholeNumber),
-  initialScanFrom: nullable(text(1025)),
+  initialScanFrom: nullable(text(KEY_BYTES_MAX + 1)),
 });
 
 export const ROW_CALLS = {

@@ -3,10 +3,12 @@
 import type { NamespaceId, RecordKey } from '../../base/ids.ts';
 import { decodeRegisterValue, encodeRegisterValue } from '../../consensus/codec/register-codec.ts';
 import { decodeResults, encodeResults } from '../../consensus/codec/transaction-codec.ts';
+import { REQUEST_ID_LENGTH_MAX } from '../../consensus/paxos/applied-requests.ts';
 import type { ChangeRequest } from '../../consensus/paxos/change.ts';
 import type { ClientWrite } from '../../consensus/paxos/client-writes.ts';
 import type { VerdictKind } from '../../consensus/paxos/verdict.ts';
 import type { Transaction, TransactionOutcome, TransactionStep } from '../../consensus/transactions/transaction.ts';
+import { TRANSACTION_KEYS_MAX, TRANSACTION_OPERATIONS_MAX } from '../../consensus/transactions/transaction.ts';
 import { DELETE, type Mutation, writtenValueOf } from '../../record/mutation.ts';
 import { checkCompressed } from '../../record/values/compressed-value.ts';
 import {
@@ -50,7 +52,7 @@ import {
 export const registerValue = converted(bytes, { toWire: encodeRegisterValue, fromWire: decodeRegisterValue });
 
 /** A hash of a request that has an idempotency key. */
-const idempotencyId = text(32);
+const idempotencyId = text(REQUEST_ID_LENGTH_MAX);
 
 /** The id by which a register recognizes the retry of a write without an idempotency key. */
 const clientWrite: Codec<ClientWrite> = struct({
@@ -164,11 +166,11 @@ const transactionStep: Codec<TransactionStep> = converted(
 );
 
 /** The keys of a transaction on which a node has seen contention. */
-const hotKeys = list(key, 100);
+const hotKeys = list(key, TRANSACTION_KEYS_MAX);
 
 const sentTransaction = message(21, {
   namespace: namespaceId,
-  steps: list(transactionStep, 1_000),
+  steps: list(transactionStep, TRANSACTION_OPERATIONS_MAX),
   session: vector,
   idempotencyRecord: orUndefined(struct({ key, id: idempotencyId })),
   isForUpdate: flag,
@@ -178,7 +180,7 @@ const sentTransaction = message(21, {
     7,
     converted(struct({ id: idempotencyId }), { toWire: (id: string) => ({ id }), fromWire: ({ id }) => id }),
   ),
-  readOnlyKeys: extra(52, list(key, 1_000)),
+  readOnlyKeys: extra(52, list(key, TRANSACTION_OPERATIONS_MAX)),
   clientWrite: extra(90, clientWrite),
 });
 

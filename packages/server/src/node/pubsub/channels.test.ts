@@ -1,4 +1,5 @@
 import type { MeridianError } from '@meridian/core/base/errors';
+import { CHANNEL_NAME_BYTES_MAX } from '@meridian/core/base/request-limits';
 import { expect, it } from 'vitest';
 import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '../cluster.testing.ts';
 import { CHANNEL_LIMITS, PING_MS } from '../runtime/limits.ts';
@@ -70,7 +71,7 @@ it('rejects a name that is too long', () =>
       [0, 'no error'],
       [1, 'INVALID_KEY'],
     ] as const) {
-      const channel = { ...NEWS, name: 'n'.repeat(CHANNEL_LIMITS.nameBytesMax + more) };
+      const channel = { ...NEWS, name: 'n'.repeat(CHANNEL_NAME_BYTES_MAX + more) };
       const publish = async () => channelsAt(cluster, 'us-1').publish('default', channel, Uint8Array.of(1), OPTIONS);
       expect([await codeOf(subscribe(cluster, 'us-1', 'default', channel)), await codeOf(publish())]).toEqual([
         code,

@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName } from '@meridian/core/base/ids';
+import { CHANNEL_NAME_BYTES_MAX } from '@meridian/core/base/request-limits';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { Call, Result } from '@meridian/core/protocol/calls';
 import type { Message } from '@meridian/core/protocol/messages';
@@ -9,7 +10,6 @@ import type { CallHandlers, MessageHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
-import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel, ChannelService, ChannelSink, CountRequest, Subscription, Topic } from '../service/channels.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { replicasPerRegion } from '../store/catalog/catalog.ts';
@@ -215,10 +215,9 @@ export class Channels implements ChannelService {
 }
 
 function checkName({ name }: Pick<Topic, 'name'>): void {
-  const { nameBytesMax } = CHANNEL_LIMITS;
-  if (name.length > nameBytesMax)
+  if (name.length > CHANNEL_NAME_BYTES_MAX)
     throw new MeridianError(
       'INVALID_KEY',
-      `A pub/sub channel name or pattern may have at most ${nameBytesMax} bytes. Use a shorter one.`,
+      `A pub/sub channel name or pattern may have at most ${CHANNEL_NAME_BYTES_MAX} bytes. Use a shorter one.`,
     );
 }

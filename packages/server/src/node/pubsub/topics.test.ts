@@ -1,4 +1,5 @@
 import type { NamespaceId } from '@meridian/core/base/ids';
+import { CHANNELS_COUNTED_MAX } from '@meridian/core/base/request-limits';
 import { expect, it } from 'vitest';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Pattern } from '../service/channels.ts';
@@ -29,9 +30,9 @@ it('gives a pattern only channels under the prefix for which its permission was 
 
 it('lists the channels under a prefix, unless they are too many', () => {
   const topics = newTopics();
-  for (let at = 0; at < CHANNEL_LIMITS.countedMax; at++) topics.getOrCreateGroup({ kind: 'channel', name: `a/${at}` });
+  for (let at = 0; at < CHANNELS_COUNTED_MAX; at++) topics.getOrCreateGroup({ kind: 'channel', name: `a/${at}` });
   topics.getOrCreateGroup({ kind: 'channel', name: 'b/1' });
   const list = (start: string) => topics.count({ kind: 'channel', names: undefined, start });
-  expect(list('a/').length).toBe(CHANNEL_LIMITS.countedMax);
+  expect(list('a/').length).toBe(CHANNELS_COUNTED_MAX);
   expect(() => list('')).toThrow(expect.objectContaining({ code: 'VALUE_TOO_LARGE' }));
 });

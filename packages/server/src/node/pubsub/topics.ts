@@ -1,5 +1,6 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NamespaceId } from '@meridian/core/base/ids';
+import { CHANNELS_COUNTED_MAX } from '@meridian/core/base/request-limits';
 import { CHANNEL_LIMITS } from '../runtime/limits.ts';
 import type { Channel, CountRequest, Pattern, Topic } from '../service/channels.ts';
 import type { Subscriber, TopicGroup } from './subscriber.ts';
@@ -110,10 +111,9 @@ function patternBytesOf({ kind, name }: Topic): number {
 
 /** @throws VALUE_TOO_LARGE if one request would count the subscribers of too many topics */
 export function checkTopicCountLimit(names: number): void {
-  const { countedMax } = CHANNEL_LIMITS;
-  if (names <= countedMax) return;
+  if (names <= CHANNELS_COUNTED_MAX) return;
   throw new MeridianError(
     'VALUE_TOO_LARGE',
-    `A node counts or lists at most ${countedMax} channels at once. Name fewer, or give a pattern with a longer prefix.`,
+    `A node counts or lists at most ${CHANNELS_COUNTED_MAX} channels at once. Name fewer, or give a pattern with a longer prefix.`,
   );
 }

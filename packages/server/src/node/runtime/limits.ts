@@ -1,7 +1,5 @@
 /** Limits of a node, with their units and reasons. */
 
-import { CHANNEL_NAME_BYTES_MAX, CHANNELS_COUNTED_MAX } from '@meridian/core/base/request-limits';
-
 /**
  * How often a node sends each peer a ping with its replication progress. The interval is short, because a delay of
  * two intervals is already noticeable to a user.
@@ -255,14 +253,12 @@ export const WATCH_LIMITS: WatchLimits = {
 
 /** The limits for publish and subscribe. */
 export const CHANNEL_LIMITS = {
-  nameBytesMax: CHANNEL_NAME_BYTES_MAX,
   /** The maximum number of subscriptions per node. Each takes about half a KiB in addition to its name. */
   subscriptionsMax: 200_000,
   /** The maximum number of subscriptions per connection, so that one connection cannot take them all. */
   subscriptionsPerConnectionMax: 50_000,
   /** The maximum total size of one namespace's distinct patterns on one node. Each message is matched against all of them. */
   patternBytesMax: 256 * 1024,
-  countedMax: CHANNELS_COUNTED_MAX,
   /**
    * The limit on the bytes of published messages in a link's send queue, from which they can no longer be dropped.
    * Further messages wait outside that queue, within the two limits below.
