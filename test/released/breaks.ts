@@ -37,6 +37,12 @@ export const BREAKS: readonly Break[] = [
     difference: 'POST /admin/restore/{ns}: the body (application/json) no longer has the field "formerIds"',
     changelog: 'reject `formerIds`',
   },
+  {
+    pin: 'HTTP API',
+    difference:
+      'POST /admin/restore/{ns}: the body (application/json).formerGeneration has a maximum of 1000000, before 1000000000',
+    changelog: '`formerGeneration` is at most 1,000,000',
+  },
   ...[
     'POST /admin/rebalance: the body (application/json).layout.regions[].nodes[].http',
     'POST /admin/rebalance: the body (application/json).layout.regions[].nodes[].peer',

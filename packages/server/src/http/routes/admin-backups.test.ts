@@ -44,6 +44,10 @@ describe('/admin/backups', () => {
 });
 
 describe('/admin/restore', () => {
+  it('rejects a generation so high that nodes could not list the earlier ones', async () => {
+    expect((await post('/admin/restore/shop', { formerGeneration: 1_000_001 })).statusCode).toBe(400);
+  });
+
   it('prepares a namespace, and takes in values', async () => {
     const prepared = await post('/admin/restore/shop', { mode: 'strong', formerGeneration: 1 });
     expect([prepared.statusCode, prepared.json()]).toEqual([201, { id: 'shop.2' }]);

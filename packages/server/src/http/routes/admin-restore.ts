@@ -29,9 +29,10 @@ import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
 
 /**
- * Higher than the number of times that any namespace is dropped, and far below the range where numbers lose precision.
+ * Higher than the number of times that any namespace is dropped. It must stay small enough for a node's memory, because
+ * the catalog lists every earlier generation of a name as dropped.
  */
-const GENERATION_MAX = 1_000_000_000;
+export const GENERATION_MAX = 1_000_000;
 /** An idempotency key has at most 256 bytes. */
 const IDEMPOTENCY_RECORD_KEY_LENGTH_MAX = IDEMPOTENCY_RECORD_PREFIX.length + 256;
 
