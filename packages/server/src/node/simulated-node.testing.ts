@@ -15,6 +15,8 @@ export interface NodeSetup {
   readonly accessRules?: AccessRules | undefined;
   /** The HTTP address that the cluster file gives every node. Some commands send requests to the addresses that a node names. */
   readonly httpAddress?: string | undefined;
+  /** In place of `STRETCH_MS`. With a shorter one, the cluster's times depend less on how busy the front end is. */
+  readonly stretchMs?: number | undefined;
   /** Changes the cluster before its nodes start. */
   readonly prepare?: ((cluster: TestCluster) => void) | undefined;
 }
@@ -105,6 +107,12 @@ export class SimulatedNode {
     return running.until((async () => act(running.cluster))());
   }
 
+  /** Sends later calls to this node of the cluster, until the next reset. */
+  serveFrom(node: string): void {
+    this.#isUntouched = false;
+    this.#running.servingNode = node;
+  }
+
   /** The arguments of each call of this name so far. */
   argumentsOf(name: `${keyof Service}.${string}`): readonly (readonly unknown[])[] {
     return this.#arguments.filter((_sent, at) => this.namesOfCalls[at] === name);
@@ -150,6 +158,8 @@ export class SimulatedNode {
 /** A cluster whose time passes while somebody waits for it. */
 class RunningCluster {
   readonly cluster: TestCluster;
+  servingNode: string;
+  readonly #stretchMs: number;
   #waiting = 0;
   #isTimePassing = false;
 
@@ -162,17 +172,19 @@ class RunningCluster {
       nodes: region.nodes.map((node) => ({ ...node, http, peer: '127.0.0.1:9001' })),
     }));
     prepare?.(cluster);
-    const running = new RunningCluster(cluster);
+    const running = new RunningCluster(cluster, setup.stretchMs ?? STRETCH_MS);
     await running.until(cluster.simulated.members.length > 1 ? cluster.startAll() : running.#startAlone());
     return running;
   }
 
-  private constructor(cluster: TestCluster) {
+  private constructor(cluster: TestCluster, stretchMs: number) {
+    this.#stretchMs = stretchMs;
     this.cluster = cluster;
+    this.servingNode = cluster.simulated.members[0]?.name ?? '';
   }
 
   get node(): MeridianNode {
-    return this.cluster.node(this.cluster.simulated.members[0]?.name ?? '');
+    return this.cluster.node(this.servingNode);
   }
 
   /** A result that the node returns without a promise stays synchronous, because front ends have a shorter path for it. */
@@ -201,8 +213,11 @@ class RunningCluster {
     this.#isTimePassing = true;
     const { time } = this.cluster;
     while (this.#waiting > 0) {
-      const untilMs = time.nowMs + STRETCH_MS;
+      const untilMs = time.nowMs + this.#stretchMs;
+      // Time would otherwise jump to the next event, however late that is.
+      const cancel = time.at(this.#stretchMs, () => undefined);
       await time.run(() => this.#waiting === 0 || time.nowMs >= untilMs);
+      cancel();
       if (this.#waiting > 0) await nextTurn();
     }
     this.#isTimePassing = false;

@@ -24,6 +24,8 @@ export interface Opening {
   readonly shedsClients?: () => boolean;
   /** Default: the one node `us-east-1`. */
   readonly regions?: NodeSetup['regions'];
+  /** A node that already runs, in place of a new one. */
+  readonly node?: SimulatedNode;
 }
 
 const SETTINGS = {
@@ -35,12 +37,18 @@ const SETTINGS = {
 };
 
 /** Starts a Redis port in front of a simulated node, until the test ends. */
-export async function openResp({ limits, rules, rateLimits, shedsClients, regions, lua = inThreadLua }: Opening = {}) {
-  const node = await SimulatedNode.start({ accessRules: rules, regions });
+export async function openResp(opening: Opening = {}) {
+  const { limits, rules, rateLimits, shedsClients, regions, lua = inThreadLua } = opening;
+  const node = opening.node ?? (await SimulatedNode.start({ accessRules: rules, regions }));
   const { service } = node;
   const logged: string[] = [];
   const write = (fields: object, event: string) => void logged.push(`${event} ${JSON.stringify(fields)}`);
-  const log = { debug: write, info: write, warn: write, error: write };
+  const errors: string[] = [];
+  const error = (fields: object, event: string): void => {
+    write(fields, event);
+    errors.push(logged.at(-1) as string);
+  };
+  const log = { debug: write, info: write, warn: write, error };
   const parts = {
     log,
     clock: systemClock,
@@ -67,7 +75,7 @@ export async function openResp({ limits, rules, rateLimits, shedsClients, region
     await server.stop(0);
     access.stop();
   });
-  return { server, node, service, access, logged, port, connect: () => new RespClient(port) };
+  return { server, node, service, access, logged, errors, port, connect: () => new RespClient(port) };
 }
 
 /** Lets writes of the service wait. `begun` has their keys, and `release` lets the first one go on that waits. */
