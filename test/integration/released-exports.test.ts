@@ -13,6 +13,7 @@ interface Line {
   readonly contentType?: string;
   readonly ttl?: number | null;
   readonly expiresAt?: string;
+  readonly siblings?: readonly { readonly value: unknown }[];
 }
 
 /** Release 0.3.0 exported the inner form of hashes and sets. */
@@ -34,13 +35,14 @@ it.each(RELEASES)('imports each value that %s exported, with its type and TTL', 
   const { code, err } = await runCommand([...args, '--endpoint', cluster.url('us-1')], { folder: cluster.directory });
   expect(code, err).toBe(0);
   for (const text of releasedText(release, 'export.ndjson').trimEnd().split('\n')) {
-    const { key, value, encoding, contentType, ttl, expiresAt } = JSON.parse(text) as Line;
+    const { key, value, encoding, contentType, ttl, expiresAt, siblings } = JSON.parse(text) as Line;
     const url = `${cluster.url('us-1')}/kv/${encodeURIComponent(`${release}:${key}`)}`;
     const { body = {} } = await ask(url);
     const collection = COLLECTIONS[`${release} ${key}`];
     const raw = Buffer.from(await (await fetch(`${url}?raw`)).arrayBuffer());
     if (encoding) expect(raw.toString(encoding), key).toBe(value);
     else expect(body.value, key).toEqual(collection ?? value);
+    if (siblings) expect(body.siblings, key).toMatchObject(siblings.map((sibling) => ({ value: sibling.value })));
     // The text has the digits that `JSON.parse` rounds.
     if (key === 'json') expect(text).toContain(`"value":${raw.toString()}}`);
     if (contentType && !collection) expect(body.contentType, key).toBe(contentType);
