@@ -60,7 +60,7 @@ for (const [mode, url] of Object.entries({ eventual, strong })) {
     ]);
     deepStrictEqual(await keyv.hasMany(['a', 'b', 'none']), [true, true, false]);
     deepStrictEqual(await keyv.getMany(['a', 'b', 'none']), [1, [2], undefined]);
-    equal(await keyv.deleteMany(['a', 'b']), true);
+    deepStrictEqual(await keyv.deleteMany(['a', 'b']), [true, true]);
     deepStrictEqual(await keyv.getMany(['a', 'b', 'c']), [undefined, undefined, 3]);
   });
 

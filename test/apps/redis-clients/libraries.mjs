@@ -65,7 +65,6 @@ await test('connect-redis', async (t) => {
   equal(await store.length(), 0);
 });
 
-// cache-manager 7 does not work with Keyv 6, also on Redis.
 await test('Keyv and cache-manager', async (t) => {
   const keyv = new Keyv({ store: new KeyvRedis(EVENTUAL), namespace: 'cache', throwOnErrors: true });
   t.after(() => keyv.disconnect());
