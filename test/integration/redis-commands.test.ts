@@ -6,6 +6,7 @@
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { newClusterInShape, startInShape } from '../shapes/process-shape.ts';
+import { SHAPE } from '../shapes/shapes.ts';
 import type { Cluster } from '../support/cluster.ts';
 import { freeBasePort } from '../support/free-ports.ts';
 import { RedisServerProcess } from '../support/redis/redis.ts';
@@ -114,9 +115,9 @@ describe('a node with a Redis port', () => {
     await cluster.client('us-1').putNamespace('counted', {});
     const client = await clientOf('counted');
     await client.pipeline('MSET a 1 b 2 c 3', 'DEL c', 'EXPIRE a 100000', 'SELECT 2', 'SADD a 1');
-    await expect
-      .poll(() => client.send('INFO keyspace'))
-      .toBe('# Keyspace\r\ndb0:keys=2,expires=1,avg_ttl=0\r\ndb2:keys=1,expires=0,avg_ttl=0\r\n');
+    // Only the keys in this node's store count.
+    const counts = SHAPE === 'no-replica' ? '' : 'db0:keys=2,expires=1,avg_ttl=0\r\ndb2:keys=1,expires=0,avg_ttl=0\r\n';
+    await expect.poll(() => client.send('INFO keyspace')).toBe(`# Keyspace\r\n${counts}`);
   });
 
   it('tells a Redis client on its HTTP port where to go', async () => {
