@@ -99,7 +99,7 @@ function declaredFields(schema: Schema | undefined, path: string): readonly stri
 function sentFields(value: unknown, path: string): readonly string[] {
   if (Array.isArray(value)) return value.flatMap((item) => sentFields(item, path));
   if (typeof value !== 'object' || value === null) return [];
-  const start = 'op' in value ? `${path}.${value.op}` : path;
+  const start = 'op' in value ? `${path}.${String(value.op)}` : path;
   return Object.entries(value).flatMap(([name, field]) =>
     field === undefined ? [] : [`${start}.${name}`, ...sentFields(field, `${start}.${name}`)],
   );

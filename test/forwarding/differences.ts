@@ -74,7 +74,7 @@ export function resultDifferences(step: Step, one: unknown, other: unknown): rea
   const tolerance = REDIS_TOLERANCES[command];
   if (tolerance && first >= 0 && second >= 0 && Math.abs(Number(first) - Number(second)) <= tolerance) return [];
   if (/^s(?:pop|randmember)$/.test(command) && Array.isArray(first) && Array.isArray(second))
-    return differences(first.toSorted(), second.toSorted(), 'members');
+    return differences(first.map(String).toSorted(), second.map(String).toSorted(), 'members');
   if (command === 'scan' && Array.isArray(first) && Array.isArray(second))
     return differences([first[0] === '0', first[1]], [second[0] === '0', second[1]], 'page');
   return differences(one, other, 'response');

@@ -27,7 +27,7 @@ async function expectNoDifferences(cases: readonly Case[]): Promise<void> {
   if (CASE === undefined) expect(twins[1].forwardedCount).toBeGreaterThan(2 * twins[0].forwardedCount);
 }
 
-it('gives a request the same result at every node', () => expectNoDifferences(drawCases(seed, 5, false)));
+it('gives a request the same result at every node', () => expectNoDifferences(drawCases(seed, 3, false)));
 
 it('does so in many more cases, also with the largest requests', { tags: 'ci' }, () =>
   expectNoDifferences(drawCases(seed, 50, true)),

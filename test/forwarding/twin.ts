@@ -5,6 +5,7 @@ import type { TestCluster } from '@meridian/server/node/cluster.testing';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import { openResp } from '@meridian/server/redis/resp.testing';
 import { onTestFinished } from 'vitest';
+import { MALFORMED_MESSAGE } from '../simulation/cluster/simulated-cluster.ts';
 import type { RespClient, RespReply } from '../support/redis/resp-client.ts';
 import { type Case, type Entry, REGIONS } from './cases.ts';
 import { times } from './draws.ts';
@@ -123,17 +124,18 @@ export class Twin {
     return copies;
   }
 
-  /** The errors that were logged since the last call, and whether a connection between nodes has ended. */
+  /** The errors and malformed messages that were logged since the last call, and whether a connection between nodes has ended. */
   takeTroubles(): Promise<readonly string[]> {
     const ofHttp = this.#opened.logged.splice(0).filter(({ level }) => level === 'error');
     return this.#opened.node.onCluster((cluster) => {
+      const { errors, log } = cluster.simulated;
       // Each new connection has a new link.
       const links = linksOf(cluster);
       const hasDropped = links.some((link, at) => link !== this.#linksAtStart[at] || !link.isUp);
       this.#linksAtStart = links;
       return [
         ...(hasDropped ? ['Two nodes have disconnected.'] : []),
-        ...cluster.simulated.errors.splice(0),
+        ...new Set([...errors.splice(0), ...log.splice(0).filter((line) => MALFORMED_MESSAGE.test(line))]),
         ...this.#redisLog.splice(0),
         ...ofHttp.map((line) => JSON.stringify(line)),
       ];
@@ -201,7 +203,7 @@ export class Twin {
   async #login(): Promise<RespClient> {
     const client = this.#connect();
     const reply = await client.send(['auth', this.#case.namespace, 'unused']);
-    if (reply !== '+OK') throw new Error(`The login failed: ${reply}`);
+    if (reply !== '+OK') throw new Error(`The login failed: ${JSON.stringify(reply)}`);
     return client;
   }
 
@@ -228,7 +230,7 @@ export class Twin {
     const replies = await this.#sendCommands(step.commands);
     await this.#awaitDelivery();
     pushes.push(await subscriber.send('ping'));
-    while (!/^\+?pong|^closed/i.test(String(pushes.at(-1)))) pushes.push(await subscriber.reply());
+    while (!/^\W*(?:pong|closed)/i.test(JSON.stringify(pushes.at(-1)))) pushes.push(await subscriber.reply());
     subscriber.socket.destroy();
     return { replies, pushes };
   }
@@ -238,6 +240,8 @@ export class Twin {
 function prepare({ simulated }: TestCluster): void {
   simulated.streamLimits = STREAM_LIMITS;
   simulated.watchLimits = {};
+  // A malformed message would otherwise end the run at once. `takeTroubles` reports it with its step.
+  simulated.injectsMalformedMessages = true;
   simulated.network.delayMs = (from, to) => (from.startsWith('us') === to.startsWith('us') ? 1 : 5);
 }
 

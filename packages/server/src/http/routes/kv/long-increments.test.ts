@@ -41,7 +41,10 @@ describe.each([
     ['is rejected if it is too large', '9'.repeat(65), 412, 500],
   ])('%s, whichever node holds the key', async (_name, step, status, sum) => {
     for (const key of KEYS)
-      for (const wrap of [(number: unknown) => `${number}`, (number: unknown) => `{"field":${number}}`]) {
+      for (const wrap of [
+        (number: number | string) => `${number}`,
+        (number: number | string) => `{"field":${number}}`,
+      ]) {
         await send('PUT', `${at}/kv/${key}`, `{"value":${wrap(500)}}`);
         expect(await WAYS[way](at, key, wrap(step))).toBe(status);
         expect((await opened.call('GET', `${at}/kv/${key}`)).json().value).toEqual(JSON.parse(wrap(sum)));
