@@ -9,7 +9,10 @@ it.each([
   [{ zones: '3' }, USUAL, ['us-east'], 3],
   [{ zones: '3', regions: USUAL.join() }, USUAL, USUAL, 3],
   [{ zones: '2' }, ['eu-west', 'us-east'], ['eu-west', 'us-east'], 2],
-])('with the flags %j and the setting %j, a demo has the regions %j with %i nodes', (flags, setting, regions, nodes) => {
-  const { places, nodesPerRegion } = parseShape(flags, setting);
-  expect([places.map(({ name }) => name), nodesPerRegion]).toEqual([regions, nodes]);
-});
+])(
+  'with the flags %j and the setting %j, a demo has the regions %j with %i nodes',
+  (flags, setting, regions, nodes) => {
+    const { places, nodesPerRegion } = parseShape(flags, setting);
+    expect([places.map(({ name }) => name), nodesPerRegion]).toEqual([regions, nodes]);
+  },
+);

@@ -103,7 +103,9 @@ export class DeciderReads {
     this.#reservations.end(reservation);
     const [peer] = keys.length > 0 ? routeToDecider(this.#context, keys).peers : [];
     if (peer)
-      calls.call(peer.node, requestId, timeoutMs, { kind: 'readStep', keys: [], reservationName: reservation }).catch(() => undefined);
+      calls
+        .call(peer.node, requestId, timeoutMs, { kind: 'readStep', keys: [], reservationName: reservation })
+        .catch(() => undefined);
   }
 
   /** Serves a peer's `readStep`. */
@@ -124,7 +126,11 @@ export class DeciderReads {
       deadline,
       reservationName: reservation,
     } as const;
-    if (reservation !== undefined && keys.length > 0 && peers.nodesSharingOwnStore().some(({ node }) => node === from)) {
+    if (
+      reservation !== undefined &&
+      keys.length > 0 &&
+      peers.nodesSharingOwnStore().some(({ node }) => node === from)
+    ) {
       // The caller shares this store, and reads the database itself. So it gets the reservation, but no records.
       await this.#reservations.takeOnThisNode(reservation, keys, request);
       return { storeId: localStore.storeId, stalenessMs: null, records: [] };
@@ -171,12 +177,7 @@ export class DeciderReads {
     const { calls, clock } = this.#context;
     const { requestId, deadline, reservationName } = request;
     const startedAtMs = clock.monotonicMs();
-    const result = await calls.call(
-      peer.node,
-      requestId,
-      deadline.leftMs,
-      { kind: 'readStep', keys, reservationName },
-    );
+    const result = await calls.call(peer.node, requestId, deadline.leftMs, { kind: 'readStep', keys, reservationName });
     // `null` means that the records are too large for one response.
     if (!result) return null;
     const { storeId: store, stalenessMs: peerStalenessMs, records } = result;

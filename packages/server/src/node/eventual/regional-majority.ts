@@ -128,12 +128,11 @@ export class RegionalMajority {
       for (const { node } of unasked.splice(0, count)) {
         pendingCount += 1;
         void calls
-          .call(
-            node,
-            requestId,
-            Math.max(1, Math.ceil(untilMs - clock.monotonicMs())),
-            { kind: 'fetch', keys: [...keys], knownWrites },
-          )
+          .call(node, requestId, Math.max(1, Math.ceil(untilMs - clock.monotonicMs())), {
+            kind: 'fetch',
+            keys: [...keys],
+            knownWrites,
+          })
           .then((rows) => {
             for (const [key, bytes] of rows) found.set(key, [...(found.get(key) ?? NO_VERSIONS), bytes]);
             missingCount -= 1;

@@ -42,7 +42,10 @@ export class ClaimExchange {
    * Returns all claims of the peer's store, as of this ping. A ping may carry only the claims that changed since an earlier ping. If this
    * node lacks that earlier state, the result is `undefined`, and the ping must be ignored.
    */
-  onPing(peer: Peer, { claims, claimUpdate }: Pick<Message<'ping'>, 'claims' | 'claimUpdate'>): VersionVector | undefined {
+  onPing(
+    peer: Peer,
+    { claims, claimUpdate }: Pick<Message<'ping'>, 'claims' | 'claimUpdate'>,
+  ): VersionVector | undefined {
     if (!claimUpdate) return vectorOrReuse(peer.claims, claims);
     const { number, since, changes } = claimUpdate;
     const received = applyClaimUpdate(this.#received.get(peer), { number, since, all: claims, changes });

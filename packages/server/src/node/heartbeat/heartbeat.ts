@@ -212,7 +212,14 @@ export class Heartbeat {
     if (peer.storeId !== storeId) {
       // The peer's hello was lost: its ping names a store id that this node has not received. Treat the ping
       // as the hello, since it has the same fields.
-      this.#helloHandler.onHello(peer, { kind: 'hello', storeName: storeNameOf(storeId), storeId, sequence, isBootstrapped, claims: [...claims] });
+      this.#helloHandler.onHello(peer, {
+        kind: 'hello',
+        storeName: storeNameOf(storeId),
+        storeId,
+        sequence,
+        isBootstrapped,
+        claims: [...claims],
+      });
       return;
     }
     peers.recordPing(peer, ping, claims);

@@ -40,6 +40,9 @@ export function learnIncompleteStores(
 }
 
 export function learnLosses({ losses, log }: Pick<NodeContext, 'losses' | 'log'>, ping: PingReports): void {
-  const reported = ping.losses?.map((loss) => ({ ...loss, isRollback: ping.rollbackMarks?.includes(loss.mark) ?? false }));
+  const reported = ping.losses?.map((loss) => ({
+    ...loss,
+    isRollback: ping.rollbackMarks?.includes(loss.mark) ?? false,
+  }));
   if (reported) inBackground(log, 'recording a loss', losses.learn(reported));
 }

@@ -1,6 +1,6 @@
 import type { RecordKey, Sequence, StoreId } from '@meridian/core/base/ids';
-import { fieldContext } from '@meridian/core/protocol/context-fields';
 import { VECTOR_ENTRIES_MAX } from '@meridian/core/base/request-limits';
+import { fieldContext } from '@meridian/core/protocol/context-fields';
 import { type Context, OTHER_VALUE_DIGEST_OFFSET, SELECT_BY_DOT } from '@meridian/core/record/causality/context';
 import { EMPTY_VECTOR } from '@meridian/core/record/causality/version-vector';
 import { expect, it } from 'vitest';

@@ -45,12 +45,7 @@ export function readFromPeer(
   request: RunningRequest,
 ): Promise<Result<'read'>> {
   if (!token) return sharedCalls.reads.ask(peer, key, request);
-  return calls.call(
-    peer.node,
-    request.requestId,
-    request.deadline.leftMs,
-    { kind: 'read', key, session: token },
-  );
+  return calls.call(peer.node, request.requestId, request.deadline.leftMs, { kind: 'read', key, session: token });
 }
 
 /**

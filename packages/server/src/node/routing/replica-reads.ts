@@ -129,7 +129,12 @@ async function readAt(context: Dependencies, peer: Peer, { key, token, request }
   // While this store bootstraps, it may hold values whose deletes it has missed. To detect those below, note the claims
   // and the store id that the peer last reported, before the read is sent.
   const claimsBeforeRead = context.bootstrap.mayHaveMissedDeletes ? lastClaimReport(peer) : undefined;
-  const { record: bytes, storeId: store, isCounted: countsInQuorums, stalenessMs } = await readFromPeer(context, peer, key, token, request);
+  const {
+    record: bytes,
+    storeId: store,
+    isCounted: countsInQuorums,
+    stalenessMs,
+  } = await readFromPeer(context, peer, key, token, request);
   const hop = finishedHop(context, peer, startedAtMs);
   const mayBeLost = !bytes && context.incompleteStores.has(store);
   return {

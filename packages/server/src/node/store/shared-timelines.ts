@@ -32,7 +32,11 @@ export function timelineFields({ clock, store }: Dependencies): TimelineReport {
 }
 
 /** Follows the timeline reported in a message. `from` must be another node of this store. */
-export function followReportedTimeline(context: Dependencies, from: NodeName, { timeline, unusedTimeline }: TimelineReport): void {
+export function followReportedTimeline(
+  context: Dependencies,
+  from: NodeName,
+  { timeline, unusedTimeline }: TimelineReport,
+): void {
   const peer = context.peers.get(from);
   if (peer) peer.unusedTimeline = onOwnClock(unusedTimeline, context.clock.monotonicMs());
   // Ignore the timeline of a peer that is about to return to the previous primary. This node may have returned already,

@@ -68,7 +68,13 @@ export function gradeFieldsForPing({ localStore, peers: { ownHealth } }: Depende
   const commitMs = Math.round(localStore.commitMonitor.commitMs);
   const isWell = commitMs < REPORTED_COMMIT_MS_MIN && ownHealth.grade === WELL && link.grading.grade === WELL;
   const { hasBadLinkInRegion, slowLinks, disk, links } = ownHealth;
-  const grades = { commitMs, disk: disk.grade, links, link: link.grading.grade, isLasting: link.grading.hasLastingProblem };
+  const grades = {
+    commitMs,
+    disk: disk.grade,
+    links,
+    link: link.grading.grade,
+    isLasting: link.grading.hasLastingProblem,
+  };
   return { hasBadLinkInRegion, slowLinks, grades: isWell ? undefined : grades };
 }
 

@@ -22,12 +22,7 @@ import { editRejectionError } from '@meridian/core/record/edits/edit-rejections'
 import { expiryFromTtl } from '@meridian/core/record/edits/edit-value';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
 import { addsTooManySiblings, type NewValue, SIBLINGS_MAX } from '@meridian/core/record/merge/update';
-import {
-  dependsOnPresence,
-  type Mutation,
-  type ValueToStore,
-  writtenValueOf,
-} from '@meridian/core/record/mutation';
+import { dependsOnPresence, type Mutation, type ValueToStore, writtenValueOf } from '@meridian/core/record/mutation';
 import { contextAfterWrite, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { expiryTimesOf, holdsValue, uncompressedRecordSize } from '@meridian/core/record/view/key-parts';
 import { isNewConflict } from '@meridian/core/record/view/new-conflict';
