@@ -11,8 +11,8 @@ import { type Position, toArray, toObject } from './generated-functions.ts';
 export interface Codec<Value> {
   /** Describes the wire form. A test compares it with `wire-format.txt`. */
   readonly layout: string;
-  encode(value: Value): unknown;
-  decode(wire: unknown): Value;
+  encode(this: void, value: Value): unknown;
+  decode(this: void, wire: unknown): Value;
 }
 
 export type ValueOf<Of> = Of extends { decode(wire: never): infer Value } ? Value : never;

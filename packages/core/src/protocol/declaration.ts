@@ -25,7 +25,7 @@ import { fieldReader } from './generated-functions.ts';
 interface Extra<Value> extends Field<Value | undefined> {
   readonly tag: number;
   /** Whether a value means the same as no field, and is therefore not sent. */
-  isImplied?(value: Value): boolean;
+  isImplied?(this: void, value: Value): boolean;
   /** The field is always present, and tells its call from the others with the same number. */
   readonly isMarker?: true;
 }
@@ -69,8 +69,8 @@ export interface Declaration<Value> extends Codec<Value> {
   /** The length of the fixed part, with the number. */
   readonly length: number;
   readonly marker: Pick<Extra<unknown>, 'tag' | 'layout' | 'decode'> | undefined;
-  encode(value: Value, onSkipped?: OnSkipped): WireParts;
-  decode(parts: unknown, onSkipped?: OnSkipped): Value;
+  encode(this: void, value: Value, onSkipped?: OnSkipped): WireParts;
+  decode(this: void, parts: unknown, onSkipped?: OnSkipped): Value;
 }
 
 /** Checks that `wire` is a list of extra fields, whatever their values are. */

@@ -17,6 +17,7 @@ type OnError = (at: number, error: unknown) => unknown;
 function generate<Result>(positions: readonly Position[], onError: OnError, body: string): (input: never) => Result {
   const parameters = positions.map((_, at) => `convert${at}`);
   const source = `'use strict'; return (input) => { let at = 0; try { ${body} } catch (error) { throw onError(at, error); } };`;
+  // oxlint-disable-next-line typescript/no-implied-eval -- the source has no input from outside.
   return new Function('onError', ...parameters, source)(onError, ...positions.map(({ convert }) => convert));
 }
 

@@ -312,13 +312,13 @@ describe('what a later release may send', () => {
   it('fails if it is a call', () => expect(() => decodeMessage(sent([40, 'new']))).toThrow(UnknownCall));
 });
 
-it('rejects any other input as malformed', () => {
+it('rejects any other input as malformed', async () => {
   const anything = fc.anything({ withTypedArray: true, withSparseArray: true, maxDepth: 3 });
   const numbered = fc
     .tuple(fc.nat(30), fc.array(anything, { maxLength: 9 }))
     .map(([number, rest]) => [number, ...rest]);
   const requests = fc.tuple(numbered, fc.array(fc.tuple(fc.nat(180), anything))).map((parts) => sent(...parts));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(anything, numbered, requests), (value) => {
       try {
         decodeMessage(checkWireMessage(value));

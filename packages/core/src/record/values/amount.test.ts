@@ -18,10 +18,10 @@ it.each([
   expect(amount === undefined ? undefined : formatAmount(amount)).toBe(expected);
 });
 
-it('shortens a number of any length to one with the same amount', () => {
+it('shortens a number of any length to one with the same amount', async () => {
   const digits = fc.string({ unit: fc.constantFrom('0', '0', '4', '5', '9'), maxLength: 90, size: 'max' });
   const exponents = fc.oneof(fc.integer({ min: -120, max: 120 }), fc.integer({ min: -999, max: 999 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), digits, digits, exponents, (isNegative, whole, fraction, exponent) => {
       const text = `${isNegative ? '-' : ''}${BigInt(whole)}.${fraction}0e${exponent}`;
       const exact = amountOfDigits(isNegative, `${whole}${fraction}0`, exponent - fraction.length - 1);

@@ -129,7 +129,7 @@ describe('a request', () => {
   it('is answered too if it is malformed and arrives in fragments', async () => {
     const { a, b, call, expectLinkUp } = await connect();
     // The sender validates, so the bytes are damaged as they are packed.
-    const { pack } = codec;
+    const pack = codec.pack.bind(codec);
     using _packing = vi.spyOn(codec, 'pack').mockImplementationOnce((wire) => pack(replacing(true, 'yes')(wire)));
     const keys = Array<RecordKey>(5_000).fill(storedKey('k'.repeat(500)));
     await expect(call({ kind: 'fetch', keys, isDeciding: true })).rejects.toMatchObject(internal('isDeciding'));
