@@ -89,7 +89,7 @@ export const INCOMPLETE_STORE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'remote-absence-is-fresh': {
     rule: "a read with bounded staleness does not trust another store's missing row",
-    edits: [{ file: `${NODE}/routing/replica-reads.ts`, find: ' || mayBeLost ?', replacement: ' ?' }],
+    edits: [{ file: `${NODE}/routing/replica-reads.ts`, find: 'mayBeLost ? null : ', replacement: '' }],
     foundBy: scenario('incomplete-reads', 'boundedReadDoesNotTurnToIncompleteStore'),
   },
   'accused-majority-reads-elsewhere': {

@@ -14,6 +14,7 @@ import { noReplicaHere, noReplicaReached, noReplicaRespondedInTime } from '../ru
 import type { HedgedAttempt } from '../runtime/timing.ts';
 import { checkStepBytesLimit, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
+import { stalenessAfterTrip } from '../store/freshness/staleness.ts';
 import { type DeciderContext, hasChoiceOfDecider, routeToDecider } from './deciders.ts';
 import type { KeyReservations } from './key-reservations.ts';
 import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
@@ -183,8 +184,7 @@ export class DeciderReads {
     const { storeId: store, stalenessMs: peerStalenessMs, records } = result;
     countBytes?.(records.reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0));
     const hops = [finishedHop(this.#context, peer, startedAtMs)];
-    const stalenessMs =
-      peerStalenessMs === null ? null : peerStalenessMs + Math.ceil(clock.monotonicMs() - startedAtMs);
+    const stalenessMs = stalenessAfterTrip(peerStalenessMs, clock.monotonicMs() - startedAtMs);
     // How the read was served: one replica was asked and responded, in one round of messages.
     const served = { node: peer.node, region: peer.region, store, asked: 1, answered: 1, hops, rounds: 1, stalenessMs };
     return records.map((bytes) => ({ ...served, record: bytes ? decodeRowAsRecord(bytes) : undefined }));

@@ -208,3 +208,17 @@ it('rejects a bound with a majority in an eventual namespace, which may lack wri
   onNamespace('eventual', async (cluster) => {
     expect(await codeOf(read(cluster, 'us-1', { level: 'quorum', isDefaultLevel: false }))).toBe('INVALID_PARAMETER');
   }));
+
+it("serves any bound at every node, if the key's only replica responds", () =>
+  onCluster({ us: 3 }, async (cluster) => {
+    const definition = { mode: 'eventual', placement: { us: 1 }, partitionBy: 'namespace' } as const;
+    await cluster.node('us-1').service.namespaces.put('prices', definition, optionsOf());
+    await cluster.put('us-1', 'key', '0', { in: 'prices' });
+    await cluster.settle();
+    for (const node of ['us-1', 'us-2', 'us-3']) {
+      expect(await read(cluster, node, { maxStalenessMs: 0 })).toMatchObject({ values: ['0'], stalenessMs: 0 });
+      const options = bounded({ maxStalenessMs: 0 });
+      const page = await cluster.node(node).service.listing.list('prices', { prefix: '', limit: 10 }, options);
+      expect([page.items.length, page.receipt.stalenessMs]).toEqual([1, 0]);
+    }
+  }));

@@ -11,6 +11,7 @@ import type { Deadline, RunningRequest } from '../runtime/deadline.ts';
 import { noReplicaReached, noReplicaRespondedInTime, storeTooSlow } from '../runtime/errors.ts';
 import { firstSuccess, type HedgedAttempt } from '../runtime/timing.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
+import { stalenessAfterTrip } from '../store/freshness/staleness.ts';
 import { corruptRecordError, lostToCorruptionError } from '../store/store-errors.ts';
 import { worstToleratedGrade } from './by-grade.ts';
 import type { ReadOutcome } from './outcomes.ts';
@@ -150,6 +151,6 @@ async function readAt(context: Dependencies, peer: Peer, { key, token, request }
     answered: 1,
     hops: [hop],
     rounds: 1,
-    stalenessMs: stalenessMs === null || mayBeLost ? null : stalenessMs + Math.ceil(hop.ms),
+    stalenessMs: mayBeLost ? null : stalenessAfterTrip(stalenessMs, hop.ms),
   };
 }

@@ -12,6 +12,7 @@ import type { RunningRequest } from '../../runtime/deadline.ts';
 import { roundMs } from '../../runtime/timing.ts';
 import type { Hop } from '../../service/key-values.ts';
 import type { ClusterView, NodeContext } from '../../store/context.ts';
+import { stalenessAfterTrip } from '../../store/freshness/staleness.ts';
 import { withSharedStoreTimeout } from '../../store/health/readiness.ts';
 import { edgeAfterKey, isBeforeEdge } from './direction.ts';
 import { findMajorityListingError, type ListedKeys, storesToAsk } from './listed-stores.ts';
@@ -275,7 +276,7 @@ export class ListingPages {
       const ms = roundMs(clock.monotonicMs() - askedAtMs);
       const atMs = roundMs(askedAtMs - deadline.startedAtMs);
       hops.push({ node: peer.node, region: peer.region, round: request.round, atMs, ms });
-      const stalenessMs = behindMs === null ? null : behindMs + Math.ceil(ms);
+      const stalenessMs = stalenessAfterTrip(behindMs, ms);
       return {
         rows,
         nextEdge: until,

@@ -68,6 +68,14 @@ export function rangeStalenessMs(context: RowDependencies, { from, to }: KeySpan
     : anyRowStalenessMs(context, namespace);
 }
 
+/**
+ * The staleness of what a peer has returned after `tripMs`. A replica that reports 0 had every write that preceded the
+ * request, as a key's only replica does. It stays 0, so that a bound does not fail only because the read was forwarded.
+ */
+export function stalenessAfterTrip(reportedMs: number | null, tripMs: number): number | null {
+  return reportedMs && reportedMs + Math.ceil(tripMs);
+}
+
 function anyRowStalenessMs(context: Dependencies, namespace: Namespace | undefined): number | null {
   const behindMs = namespaceStalenessMs(context, namespace);
   return behindMs !== null && namespace?.mode === 'strong' ? behindMs + CHOSEN_VALUE_DELAY_MS_MAX : behindMs;
