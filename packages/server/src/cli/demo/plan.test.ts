@@ -186,8 +186,15 @@ describe('meridian demo leaves the data alone', () => {
   it('and names the number of its zones', async () => {
     resetDemo(dataDir);
     afterDemo({ nodesPerRegion: 3 });
-    await expectRejection('--zones 2', 'holds data for --zones 3');
+    await expectRejection('--zones 2', 'holds data for --zones 3 --regions us-east,eu-west;');
+    await expectRejection('--nodes-per-region 2', 'holds data for --nodes-per-region 3 --regions us-east,eu-west;');
     await expectRejection('--zones 3', 'use --regions us-east,eu-west');
+  });
+
+  it('and names the option that started a single region', async () => {
+    resetDemo(dataDir);
+    afterDemo({ nodesPerRegion: 3, places: places.slice(0, 1) });
+    await expectRejection('--nodes-per-region 1', 'holds data for --zones 3 --regions us-east;');
   });
 
   it('and takes the engine from the directory, if none is named', async () => {

@@ -173,13 +173,15 @@ function checkOldRegions(oldRegions: ClusterFile['regions'], settings: DemoSetti
       `holds data of the engine ${oldEngine}; use --engine ${oldEngine}, or another --data-dir`,
     );
   const oldCount = initialNodesOf(first).length;
-  const flag = settings.hasZones && (oldCount === 2 || oldCount === 3) ? '--zones' : '--nodes-per-region';
+  const old = oldRegions.map(({ name }) => name);
+  const mayBeZones = (settings.hasZones || old.length === 1) && oldEngine !== 'postgres';
+  const flag = mayBeZones && (oldCount === 2 || oldCount === 3) ? '--zones' : '--nodes-per-region';
+  // The advice names the regions, because the default ones would otherwise be added for good.
   if (oldCount !== nodesPerRegion)
     throw new SettingError(
       dataDir,
-      `holds data for ${flag} ${oldCount}; use that or another --data-dir, or delete the data with --reset`,
+      `holds data for ${flag} ${oldCount} --regions ${old.join(',')}; use that or another --data-dir, or delete the data with --reset`,
     );
-  const old = oldRegions.map(({ name }) => name);
   const regions = places.map(({ name }) => name);
   const removedRegions = old.filter((name) => !regions.includes(name));
   if (removedRegions.length === 0) return;
