@@ -18,7 +18,7 @@ export const RIGHTS_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/protocol/calls/strong.ts',
-        find: 'readOnlyKeys: extra(52, list(key, 1_000)),',
+        find: 'readOnlyKeys: extra(52, list(key, TRANSACTION_OPERATIONS_MAX)),',
         replacement: '',
       },
     ],

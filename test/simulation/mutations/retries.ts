@@ -55,8 +55,8 @@ export const RETRY_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
       {
         file: 'packages/core/src/protocol/calls/strong.ts',
-        find: '1_000)),\n  clientWrite: extra(90, clientWrite),',
-        replacement: '1_000)),',
+        find: '_MAX)),\n  clientWrite: extra(90, clientWrite),',
+        replacement: '_MAX)),',
       },
     ],
     foundBy: seeds('client+crashes+two-stores+plain'),
