@@ -74,7 +74,8 @@ export const SETTINGS = {
     placeholder: 'BYTES',
     defaultText: '8MiB',
     unit: 'bytes',
-    description: 'Maximum value size. Larger request bodies are rejected before they are read',
+    description:
+      'Maximum value size, which should be equal on all nodes. Larger bodies are rejected before they are read',
   },
   requestTimeoutMs: {
     scope: 'node',
