@@ -36,7 +36,7 @@ type ByteCounter = ((bytes: number) => void) | undefined;
  * read-modify-writes (`deciders.ts`). Another replica may lag behind the decider, and an update based on its value
  * would have to retry. If this store is the decider and need not wait, a read returns its result without a promise.
  *
- * A read at another node is a `READ_STEP` call (a *step* is an atomic operation on several keys). A call with a
+ * A read at another node is a `readStep` call (a *step* is an atomic operation on several keys). A call with a
  * reservation's name also reserves its keys (`KeyReservations`) or, if it has no keys, ends that reservation.
  */
 export class DeciderReads {
