@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MeridianClient } from '@meridian/client/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { newClusterInShape, startInShape } from '../shapes/process-shape.ts';
+import { SHAPE } from '../shapes/shapes.ts';
 import type { Cluster } from '../support/cluster.ts';
 import { eventually } from '../support/eventually.ts';
 import { ask } from '../support/http.ts';
@@ -101,12 +102,15 @@ it('lets a worker get ahead that takes one event on each connection', async () =
   let { cursor } = await first.until('ready');
   const keys = ['step/1', 'step/2', 'step/3'];
   for (const key of keys) await client.put(key, 1);
-  for (const key of keys)
+  const taken: (string | undefined)[] = [];
+  while (!keys.every((key) => taken.includes(key)))
     for await (const event of client.watch('step/', { cursor })) {
-      expect(event.key).toBe(key);
+      taken.push(event.key);
       cursor = event.cursor;
       break;
     }
+  // With several replicas, events may repeat or come in another order, as the guide says.
+  expect(SHAPE ? [...new Set(taken.filter(Boolean))].sort((a, b) => a!.localeCompare(b!)) : taken).toEqual(keys);
 });
 
 it('rejects calls that would silently watch other keys than were meant', () => {
