@@ -79,6 +79,17 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('region', 'aDeciderStopsDuringACommit'),
   },
+  'forwarded-writes-overtake': {
+    rule: "one request's forwarded writes of a key start in the order in which they were sent",
+    edits: [
+      {
+        file: 'packages/server/src/node/cluster/calls.ts',
+        find: 'follows === undefined || this.#hasStarted(from, follows)',
+        replacement: 'true',
+      },
+    ],
+    foundBy: scenario('forwarded-order', 'writesOfOneRequestKeepTheirOrder'),
+  },
   'permit-counts-from-arrival': {
     rule: 'the time of a forwarded write counts from when it was sent',
     edits: [

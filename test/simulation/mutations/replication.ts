@@ -227,8 +227,8 @@ export const REPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/cluster/calls.ts',
-        find: 'ids?.earlier?.has(id)) return true;',
-        replacement: 'ids?.earlier?.has(id)) return false;',
+        find: 'if (this.#hasStarted(from, id)) return;',
+        replacement: '',
       },
     ],
     foundBy: seeds('eventual+two-stores+bad-network+plain'),

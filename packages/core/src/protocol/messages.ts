@@ -182,6 +182,8 @@ export const MESSAGES = {
     timeoutMs: wholeNumber,
     epoch,
     permit: extra(45, permit),
+    // The id of a forwarded write that the receiver must start before this one.
+    follows: extra(174, wholeNumber),
   }),
   /** `result` is in its wire form, because only the caller knows which kind of call it belongs to. */
   response: message(7, { id: wholeNumber, failure: nullable(failure), result: anything }),

@@ -14,6 +14,7 @@ import type { WritePermit } from '../runtime/deadline.ts';
 import { CALLS_PENDING_MAX, PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import type { Sleeps } from '../runtime/sleeps.ts';
 import type { Traffic } from '../service/status.ts';
+import { EarlyCalls, seriesOf } from './call-order.ts';
 import type { MessageHandlers } from './handlers.ts';
 import { decodeFailure, encodeFailure, failureResponse, malformedRequest, malformedResponse } from './responses.ts';
 import { WritePermits } from './write-permits.ts';
@@ -68,6 +69,7 @@ interface Pending {
   readonly sentAtMs: number;
   readonly timeout: number | SlidingTimeout;
   readonly hasPermit: boolean;
+  readonly series: string | undefined;
   /** The request's transmission. Its `cancel()` returns true only if the peer cannot have received the request. */
   transfer: Transfer | undefined;
   /** Whether the request was in transit when the current timeout started. */
@@ -119,6 +121,7 @@ export type RequestHandler = (
  * - Every outgoing call ends exactly once: with a result, with the peer's error, or with `CallFailed`. It is never retried here.
  * - When a call ends, any part of its request or response that has not been transmitted is discarded.
  * - A duplicate of a forwarded write or of a Paxos call is recognized by its id and is not executed again.
+ * - One request's forwarded writes of one key start in the order in which they were sent (`call-order.ts`).
  * - A forwarded write that may have arrived fails only after its permit has expired (`WritePermits`).
  */
 export class Calls {
@@ -141,6 +144,9 @@ export class Calls {
   readonly #responses = new Map<string, Transfer>();
   /** The write permits of each open connection. */
   readonly #permits = new Map<NodeName, WritePermits>();
+  /** The id of the last pending call of each series. */
+  readonly #lastOfSeries = new Map<string, number>();
+  readonly #early: EarlyCalls;
   #lastId: number;
   /** The number of calls from peers that this node is executing. */
   #executingCount = 0;
@@ -162,6 +168,7 @@ export class Calls {
     this.#links = links;
     this.#clock = clock;
     this.#sleeps = sleeps;
+    this.#early = new EarlyCalls(clock);
     this.#lastId = firstId;
     this.#handler = handler;
     this.#epoch = epoch;
@@ -200,11 +207,13 @@ export class Calls {
     const cancelTimer = this.#clock.timer(timeoutMs, () => this.#onTimeout(id, timeoutMs));
     const sentAtMs = this.#clock.monotonicMs();
     const permits = isForwardedWrite(call) && !forwarding?.isRead ? this.#permits.get(to) : undefined;
+    const series = seriesOf(to, requestId, call);
     const pending: Pending = {
       to,
       sentAtMs,
       timeout,
       hasPermit: permits !== undefined,
+      series,
       transfer: undefined,
       wasInTransit: false,
       resolve,
@@ -219,6 +228,7 @@ export class Calls {
       timeoutMs: Math.max(0, Math.floor(timeoutMs)),
       epoch: this.#epoch(),
       permit: permits?.issue(Math.min(timeoutMs, forwarding?.permit?.leftMs() ?? timeoutMs)),
+      follows: series === undefined ? undefined : this.#lastOfSeries.get(series),
       call,
     };
     const transfer = this.#links.sendTracked(to, request, TRAFFIC_OF_CALL[call.kind]);
@@ -226,6 +236,7 @@ export class Calls {
     else if (transfer) {
       pending.transfer = transfer;
       pending.wasInTransit = transfer.isPending;
+      if (series !== undefined) this.#lastOfSeries.set(series, id);
     } else {
       const reason = this.#links.isUp(to)
         ? `too much data is queued for the link to ${to}; check the network's bandwidth`
@@ -266,6 +277,8 @@ export class Calls {
     this.#pending.delete(id);
     this.#pendingCounts.set(pending.to, (this.#pendingCounts.get(pending.to) ?? 0) - 1);
     pending.cancelTimer();
+    if (pending.series !== undefined && this.#lastOfSeries.get(pending.series) === id)
+      this.#lastOfSeries.delete(pending.series);
     return pending;
   }
 
@@ -315,16 +328,19 @@ export class Calls {
       this.#fail(id, 'a call to another node was cancelled, because this node is stopping');
   }
 
-  #isDuplicate(from: NodeName, id: number): boolean {
+  #hasStarted(from: NodeName, id: number): boolean {
+    const ids = this.#executed.get(from);
+    return ids !== undefined && (ids.recent.has(id) || ids.earlier?.has(id) === true);
+  }
+
+  #markAsStarted(from: NodeName, id: number): void {
     // The ids are kept in two sets. When `recent` is full, it replaces `earlier`, so that the oldest ids are forgotten.
     let ids = this.#executed.get(from);
-    if (ids?.recent.has(id) || ids?.earlier?.has(id)) return true;
     if (!ids || ids.recent.size >= REMEMBERED_MAX) {
       ids = { recent: new Set(), earlier: ids?.recent };
       this.#executed.set(from, ids);
     }
     ids.recent.add(id);
-    return false;
   }
 
   onResponse(from: NodeName, { id, failure, result }: Message<'response'>): void {
@@ -335,11 +351,30 @@ export class Calls {
   }
 
   onRequest(from: NodeName, request: Message<'request'>): void {
+    const { id, follows } = request;
+    if (follows === undefined || this.#hasStarted(from, follows)) this.#executeSeries(from, request);
+    else this.#early.hold(from, follows, request, () => this.#skip(from, id));
+  }
+
+  /** Makes sure that a call is never executed, and lets those that follow it start. */
+  #skip(from: NodeName, id: number): void {
+    this.#markAsStarted(from, id);
+    this.#executeSeries(from, this.#early.takeFollower(from, id));
+  }
+
+  #executeSeries(from: NodeName, first: Message<'request'> | undefined): void {
+    for (let next = first; next; next = this.#early.takeFollower(from, next.id)) this.#execute(from, next);
+  }
+
+  #execute(from: NodeName, request: Message<'request'>): void {
     const { id, timeoutMs, call } = request;
     // Ignore a duplicate of a forwarded write. Executing it again would overwrite whatever was written in between. Also
     // ignore a duplicate Paxos call (`register`): a replica that has accepted a proposal might reject the duplicate,
     // and the proposer takes a rejection as proof that the replica never accepted it.
-    if ((isForwardedWrite(call) || call.kind === 'register') && this.#isDuplicate(from, id)) return;
+    if (isForwardedWrite(call) || call.kind === 'register') {
+      if (this.#hasStarted(from, id)) return;
+      this.#markAsStarted(from, id);
+    }
     const untilMs = this.#clock.monotonicMs() + timeoutMs;
     const traffic = TRAFFIC_OF_CALL[call.kind];
     this.#executingCount++;
