@@ -219,7 +219,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',
-        find: ' || hasWrittenSince(storedRecord, context, store)',
+        find: ' || hasWrittenSince(storedRecord, context, writer.regionalWriters)',
         replacement: '',
       },
     ],

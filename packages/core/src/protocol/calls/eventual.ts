@@ -75,7 +75,7 @@ export interface RecordWrite<MutationType = Mutation> {
   readonly update?: UpdateSteps | undefined;
   /** Additional values that a put or create stores as concurrent with its own value. The last one wins. */
   readonly siblings?: readonly ValueOf<typeof sibling>[] | undefined;
-  /** Set if the client prefers a rejection to a conflict. The client's region means the store that applies the write. */
+  /** Set if the client prefers a rejection to a conflict. The client's region means that of the store that applies the write. */
   readonly rejectsOverlap?: RejectedOverlap | undefined;
 }
 

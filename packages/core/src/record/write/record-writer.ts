@@ -14,6 +14,7 @@
 // Each write also records its *incarnation*: one lifetime of the key, from creation to deletion or expiry.
 // docs/internals/changes.md has the rules, with examples.
 
+import type { StoreId } from '../../base/ids.ts';
 import { invariant } from '../../base/invariant.ts';
 import {
   type CausalMetadata,
@@ -69,6 +70,8 @@ export interface WriteParameters extends WriteRules {
   readonly wallMs: number;
   /** The writer's session token. */
   readonly session: VersionVector;
+  /** Whether another store is in the writing store's region. By default none is. */
+  readonly isInRegion?: ((store: StoreId) => boolean) | undefined;
 }
 
 /**
@@ -107,6 +110,15 @@ export class RecordWriter {
     return this.#dotsUsed;
   }
 
+  /** This store, and the other stores of its region that have written the key. */
+  get regionalWriters(): readonly StoreId[] {
+    const { firstDot, isInRegion } = this.#parameters;
+    const writers = [firstDot.store];
+    for (const store of this.#record?.vector.keys() ?? [])
+      if (store !== firstDot.store && isInRegion?.(store)) writers.push(store);
+    return writers;
+  }
+
   /** Whether the key has a visible value. */
   get hasValue(): boolean {
     const record = this.#record;
@@ -120,13 +132,13 @@ export class RecordWriter {
    */
   overwrite(sentContext: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
-    const { firstDot, wallMs } = this.#parameters;
+    const { wallMs } = this.#parameters;
     // A client without read permission gets 0 for every field total. Such totals must not become marks.
     const context = sentContext && withoutHiddenTotals(sentContext, record.vector);
     if (context && value.body && this.#isDeletedSince(context)) return 'deleted';
     if (context && rejectsOverlap) {
-      if (hasNewerWriteAt(firstDot.store, record, context, wallMs) || this.#isRecreatedSince(context))
-        return 'overtaken';
+      const isOvertaken = this.regionalWriters.some((store) => hasNewerWriteAt(store, record, context, wallMs));
+      if (isOvertaken || this.#isRecreatedSince(context)) return 'overtaken';
       if (this.#hasShorterTtlSince(context, value)) return 'overtaken';
       // The client read too many counter fields for its context to carry their totals, and this store lacks some of the
       // writes that the client read.
@@ -168,20 +180,17 @@ export class RecordWriter {
 
   /**
    * Whether a write has arrived since the client's read, so that the client's write must fail. With `all`, any write
-   * counts. With `region`, the check is for puts, deletes and field changes that this store made.
+   * counts. With `region`, the check is for puts, deletes and field changes that this region's stores made.
    */
   hasInterveningWrite(context: Context, by: RejectedOverlap): boolean {
-    const [record, { firstDot, wallMs }] = [this.#record, this.#parameters];
+    const [record, { wallMs }] = [this.#record, this.#parameters];
     const sawNothing = context.vector.size === 0 && !context.extraDot && context.valueSelector === undefined;
     // If the read found nothing, a value that has since been created and removed again does not matter.
     if (!record || (!this.hasValue && (sawNothing || record.siblings.length === 0))) return false;
     if (by === 'all' && (sawNothing || hasUnseenWrite(record, context))) return true;
-    const { store } = firstDot;
-    return (
-      hasNewerWriteAt(store, record, context, wallMs) ||
-      hasUnseenFieldChangeBy(store, record, context) ||
-      this.#isRecreatedSince(context)
-    );
+    const hasWritten = (store: StoreId): boolean =>
+      hasNewerWriteAt(store, record, context, wallMs) || hasUnseenFieldChangeBy(store, record, context);
+    return this.regionalWriters.some(hasWritten) || this.#isRecreatedSince(context);
   }
 
   /** Applies a partial update, which may create the key. */
@@ -238,12 +247,11 @@ export class RecordWriter {
   }
 
   /**
-   * Whether this store has set a TTL that the client has not seen, and that ends before the client's value expires. The
+   * Whether this region has set a TTL that the client has not seen, and that ends before the client's value expires. The
    * later expiry time would win, so the put would silently undo that TTL. Only explicitly set TTLs count.
    */
   #hasShorterTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
-    const isUnseen = ({ dot }: CrdtEntry): boolean =>
-      dot.store === this.#parameters.firstDot.store && !covers(vector, dot);
+    const isUnseen = ({ dot }: CrdtEntry): boolean => !covers(vector, dot) && this.regionalWriters.includes(dot.store);
     const isShorter = (change: CrdtEntry): boolean =>
       change.kind === 'ttl' && !change.isDefaultTtl && change.endMs < nullToNever(expiresAtMs);
     // A context with an empty vector names a single value, and does not show which TTLs its client has seen.

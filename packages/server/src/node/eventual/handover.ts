@@ -1,18 +1,13 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import { type NodeName, type RecordKey, type StoreId, storeNameOf } from '@meridian/core/base/ids';
+import type { NodeName, RecordKey } from '@meridian/core/base/ids';
 import type { WireRows } from '@meridian/core/protocol/fields';
-import { EMPTY_CONTEXT } from '@meridian/core/record/causality/context';
-import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { hasNewerWriteAt } from '@meridian/core/record/merge/update';
-import { hasUnseenFieldChangeBy } from '@meridian/core/record/write/unseen-writes';
-import { decodeRowAsRecord, isReadable } from '@meridian/core/replication/stored-record';
 import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
-import { changedSinceReadError, hasWrittenSince, type KeyAccess } from '../store/writes/next-record.ts';
+import { changedSinceReadError, type KeyAccess } from '../store/writes/next-record.ts';
 import { type DeciderContext, neighboursOf, replicasInDeciderOrder } from './deciders.ts';
 import {
   mayLagNeighbours,
@@ -88,7 +83,6 @@ export class Handover {
       this.#announced.add(announced);
       try {
         if (!(await this.#announce(keys, request))) announced.mustRestart = true;
-        await this.#rejectIfStale(accesses);
       } finally {
         this.#announced.delete(announced);
       }
@@ -180,29 +174,6 @@ export class Handover {
     });
     await mergeFetched(this.#context, await Promise.all(responses), request);
     return haveAllResponded;
-  }
-
-  /**
-   * Throws if any store of this region has written one of the keys since the client read it. The check in the store's
-   * commit considers only that store's own writes.
-   */
-  async #rejectIfStale(accesses: readonly KeyAccess[]): Promise<void> {
-    const { clusterClock, localStore, peers, self } = this.#context;
-    const accessesWithRead = accesses.filter(dependsOnRead);
-    const records = await localStore.readAllBytes(accessesWithRead.map(({ key }) => key));
-    for (const [at, { key, update, context = EMPTY_CONTEXT }] of accessesWithRead.entries()) {
-      const bytes = records[at];
-      const record = bytes && isReadable(bytes) ? decodeRowAsRecord(bytes) : undefined;
-      // `update` marks a read-modify-write. Otherwise the client has asked, with `rejectsOverlap`, that its write be
-      // rejected if there are puts, deletes or field updates that it has not seen.
-      const hasUnseenWriteFrom = (store: StoreId): boolean =>
-        peers.bestNodeOfStore(storeNameOf(store))?.region === self.region &&
-        (update
-          ? hasWrittenSince(record, context, store)
-          : hasNewerWriteAt(store, record as VersionedRecord, context, clusterClock.wallMs()) ||
-            hasUnseenFieldChangeBy(store, record as VersionedRecord, context));
-      if ([...(record?.vector.keys() ?? [])].some(hasUnseenWriteFrom)) throw changedSinceReadError(key);
-    }
   }
 }
 

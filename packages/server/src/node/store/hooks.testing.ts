@@ -4,6 +4,7 @@ import type { LocalStoreHooks } from './local-store.ts';
 export const HOOKS_OF_LONE_STORE: LocalStoreHooks = {
   monotonicMs: () => 0,
   mayVote: () => true,
+  isInRegion: () => false,
   isBootstrapCopying: () => false,
   isIncomplete: () => false,
   deltasFromBytes: Number.POSITIVE_INFINITY,

@@ -113,7 +113,7 @@ export function computeNextRecord(
     new RecordWriter(baseRecord, { ...parameters, wallMs: clockMs }).hasValue
   )
     throw clockWentBackError(key);
-  if (update && (hadValue !== update.hadValue || hasWrittenSince(storedRecord, context, store)))
+  if (update && (hadValue !== update.hadValue || hasWrittenSince(storedRecord, context, writer.regionalWriters)))
     throw changedSinceReadError(key);
 
   if (context && rejectsOverlap && writer.hasInterveningWrite(context, rejectsOverlap))
@@ -205,11 +205,16 @@ export function computeNextRecord(
 }
 
 /**
- * Whether `store` has written the stored record (`held`) since the read that returned the context `read`. Writes of
- * other stores are ignored: they are concurrent anyway, and waiting for a pause in them could starve the update.
+ * Whether one of `stores` has written the stored record (`held`) since the read that returned the context `read`. Other
+ * regions' writes are ignored: they are concurrent anyway, and waiting for a pause in them could starve the update.
  */
-export function hasWrittenSince(held: VersionedRecord | undefined, read: Context | undefined, store: StoreId): boolean {
-  return held !== undefined && sequenceIn(held.vector, store) > sequenceIn(read?.vector ?? EMPTY_VECTOR, store);
+function hasWrittenSince(
+  held: VersionedRecord | undefined,
+  read: Context | undefined,
+  stores: readonly StoreId[],
+): boolean {
+  const seen = read?.vector ?? EMPTY_VECTOR;
+  return held !== undefined && stores.some((store) => sequenceIn(held.vector, store) > sequenceIn(seen, store));
 }
 
 /**
