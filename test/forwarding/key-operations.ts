@@ -152,12 +152,12 @@ const deletePrefix: StepSource = (scope) => {
   const { draws } = scope;
   const key = drawKey(scope);
   const query = {
-    ...options.levelQuery(scope),
+    ...options.readQuery(scope),
     prefix: drawPrefix(scope, key),
     limit: draws.maybe(0.5, DELETE_LIMITS),
     dryRun: draws.maybe(0.4, values.FLAG_TEXTS),
   };
-  return [send(key, { method: 'DELETE', path: pathOf(scope, '/kv/'), query, headers: options.commonHeaders(scope) })];
+  return [send(key, { method: 'DELETE', path: pathOf(scope, '/kv/'), query, headers: options.readHeaders(scope) })];
 };
 
 const watch: StepSource = (scope) => {
@@ -168,7 +168,10 @@ const watch: StepSource = (scope) => {
     values: draws.maybe(0.4, values.FLAG_TEXTS),
     progress: draws.chance(0.3) ? draws.pick(['1s', '10m']) : undefined,
   };
-  const headers = { 'Meridian-Reach-Above': draws.chance(0.2) ? '0.5' : undefined };
+  const headers = {
+    'Meridian-Reach-Above': draws.chance(0.2) ? '0.5' : undefined,
+    'Meridian-Session': draws.maybe(0.4, values.SESSIONS),
+  };
   const request = { method: 'GET', path: pathOf(scope, '/watch'), query, headers } as const;
   const cursor: Late<string | undefined> = ({ watchCursor }) => watchCursor;
   const resumed = draws.chance(0.5)

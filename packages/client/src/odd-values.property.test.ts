@@ -57,7 +57,7 @@ const OPTIONS: Arguments = {
     'readOnly',
   ),
   ...each(orNone(FLAG, null), 'purge', 'replace', 'repeated', 'takeOver', 'retryUnsent', 'autoBatch'),
-  ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onError', 'onReset'),
+  ...each(orNone(WORK, null, false), 'merge', 'onProgress', 'onIncomplete', 'onError', 'onReset'),
   maxInFlight: orNone(LIMIT, null),
   expiresAt: orNone(Odd.TIME),
   cursor: orNone(TEXT, null, '', 0, false),

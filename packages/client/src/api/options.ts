@@ -174,11 +174,16 @@ export interface IncrementOptions extends FieldIncrementOptions {
   readonly max?: number | undefined;
 }
 
-export interface DeletePrefixOptions extends RequestOptions {
+export interface DeletePrefixOptions extends ReadOptions {
   /** Only counts the keys. */
   readonly dryRun?: boolean | undefined;
   /** Called periodically with the number of keys deleted so far. */
   readonly onProgress?: ((deleted: number) => void) | undefined;
+  /**
+   * Called at the end, with the reason, if keys may have been missed because the node lags or replicas have lost rows.
+   * The default logs a warning. To fail instead of deleting at a lagging node, set `maxStalenessMs`.
+   */
+  readonly onIncomplete?: ((reason: string) => void) | undefined;
 }
 
 export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {

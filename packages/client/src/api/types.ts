@@ -40,7 +40,7 @@ export interface Receipt {
   readonly tookMs: number;
   /** How far the served data may lag behind writes in other regions. `null` if unknown. */
   readonly stalenessMs: number | null;
-  /** Set on a listing if all replicas of some keys have lost rows. */
+  /** Set on a listing or a prefix deletion if all replicas of some keys have lost rows. */
   readonly mayMissKeys?: true;
   /** Set for a strong read that the store served alone under a lease, because its namespace has `localReads`. */
   readonly isByLease?: true;

@@ -131,7 +131,13 @@ export const INCREMENT: Accepted = [
     max: true,
   }),
 ];
-export const DELETE_PREFIX = namesOf<Options.DeletePrefixOptions>({ ...requestFields, dryRun: true, onProgress: true });
+export const DELETE_PREFIX = namesOf<Options.DeletePrefixOptions>({
+  ...requestFields,
+  maxStalenessMs: true,
+  dryRun: true,
+  onProgress: true,
+  onIncomplete: true,
+});
 
 const transactionFields = { namespace: true, timeoutMs: true, signal: true, idempotencyKey: true } as const;
 export const TRANSACT = namesOf<Transactions.TransactOptions>({ ...transactionFields, forUpdate: true });

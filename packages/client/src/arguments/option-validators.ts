@@ -105,6 +105,7 @@ const KINDS = {
   maxItems: optional(LIMIT),
   dryRun: optional(BOOLEAN),
   onProgress: optional(FUNCTION, false),
+  onIncomplete: optional(FUNCTION, false),
 
   forUpdate: optional(BOOLEAN),
   readOnly: optional(BOOLEAN),

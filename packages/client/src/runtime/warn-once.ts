@@ -2,7 +2,7 @@
 const WARNINGS_MAX = 100;
 const warnedSubjects = new Set<string>();
 
-/** Warns of a failure that no caller awaits, once per process and `subject`. */
+/** Warns of a problem that no call fails with, once per process and `subject`. */
 export function warnOnce(subject: string, warning: string): void {
   if (warnedSubjects.has(subject) || warnedSubjects.size >= WARNINGS_MAX) return;
   warnedSubjects.add(subject);

@@ -18,8 +18,11 @@ type Step = 'offered' | 'counting' | { readonly found: number } | { readonly del
 export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProps): VNode {
   const [step, setStep] = useState<Step>('offered');
   const [failure, setFailure] = useState<unknown>();
+  /** Why the last count or deletion may have missed keys. */
+  const [warning, setWarning] = useState<string>();
   const attempt = (stepWhileWorking: Step, work: () => Promise<Step>): void => {
     setFailure(undefined);
+    setWarning(undefined);
     setStep(stepWhileWorking);
     work().then(setStep, (error: unknown) => {
       setFailure(error);
@@ -27,12 +30,17 @@ export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProp
     });
   };
   const count = (): void =>
-    attempt('counting', async () => ({ found: await client.deletePrefix(prefix, { dryRun: true }) }));
+    attempt('counting', async () => ({
+      found: await client.deletePrefix(prefix, { dryRun: true, onIncomplete: setWarning }),
+    }));
   const remove = (): void =>
     attempt({ deleted: 0 }, async () => {
-      await client.deletePrefix(prefix, { onProgress: (deleted) => setStep({ deleted }) }).finally(onDeleted);
+      await client
+        .deletePrefix(prefix, { onProgress: (deleted) => setStep({ deleted }), onIncomplete: setWarning })
+        .finally(onDeleted);
       return 'offered';
     });
+  const shownWarning = warning !== undefined && <span class="failure"> {warning}</span>;
   if (step === 'offered')
     return (
       <p>
@@ -40,6 +48,7 @@ export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProp
           Delete all keys with this prefix
         </button>
         {failure !== undefined && <span class="failure"> {failureText(failure)}</span>}
+        {shownWarning}
       </p>
     );
   if (step === 'counting') return <p class="hint">Counting…</p>;
@@ -47,7 +56,7 @@ export function PrefixDeletion({ client, prefix, onDeleted }: PrefixDeletionProp
   return (
     <DeleteConfirmation onDelete={remove} onCancel={() => setStep('offered')}>
       Delete {plural(step.found, 'key')} with the prefix <bdi class="prefix-name">{prefix}</bdi> in all regions?{' '}
-      <b>This has no undo</b>, unlike <code>meridian delete --prefix --save</code>.
+      <b>This has no undo</b>, unlike <code>meridian delete --prefix --save</code>.{shownWarning}
     </DeleteConfirmation>
   );
 }

@@ -29,3 +29,9 @@ export const BACKUP_PUBLIC_KEY_LENGTH_MAX = 4096;
 export const ADDRESS_LENGTH_MAX = 260;
 /** A change of the emulated links between regions, as JSON. */
 export const LINK_CHANGE_LENGTH_MAX = 100_000;
+
+/**
+ * An export or a prefix deletion may miss keys if its replicas lag by more than this. A store that can reach all other
+ * replicas reports a staleness of up to about 3 seconds.
+ */
+export const COMPLETE_LISTING_STALENESS_MS_MAX = 5_000;

@@ -43,7 +43,8 @@ export const RESULT_KEEP_MS = WRITE_AGE_MS_MAX + 60_000;
 
 /**
  * The name of the id's parameter in `Accept`. An `INVALID_PARAMETER` error that names it means that the node could not
- * use the id, and that this attempt had no effect.
+ * use the id, and that this attempt had no effect. The parameter also marks a request of the TypeScript client, whose
+ * session token implies no level.
  */
 export const WRITE_ID_PARAMETER = 'write-id';
 

@@ -128,6 +128,13 @@ export class TestCluster {
   }
 }
 
+/** Cuts all links between a region and the others. */
+export function cutOffRegion(cluster: TestCluster, region: string): void {
+  const { members } = cluster.simulated;
+  for (const inside of members.filter((one) => one.region === region))
+    for (const outside of members.filter((one) => one.region !== region)) cluster.split(inside.name, outside.name);
+}
+
 /** Stops us-1 and gives it a disk from before its write of `young`, which only eu-1 has. ap-1 is cut off from us-1. */
 export async function crashOntoOlderDisk(cluster: TestCluster): Promise<void> {
   await cluster.put('us-1', 'old', 'kept');

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
-import type { ListRange } from '@meridian/client/api/types';
+import type { ListRange, Receipt } from '@meridian/client/api/types';
 import type { MeridianClient } from '@meridian/client/client';
 import { countText, plural } from '@meridian/client/reports/figures';
 import { SettingError } from '../../config/setting-error.ts';
@@ -18,6 +18,7 @@ import { flagsText } from '../transfer/import-command.ts';
 import { startProgress } from '../transfer/progress.ts';
 import { ensureNodeInResidency } from '../transfer/resident-export.ts';
 import { parseKeepingRawValues } from '../transfer/value-texts.ts';
+import { withoutLag } from './lag-check.ts';
 import { SavingDeletion } from './saving-deletion.ts';
 import { UndoFile } from './undo-file.ts';
 
@@ -31,27 +32,59 @@ interface Matches {
   readonly count: number;
 }
 
+const LOST_ROWS =
+  'The deletion may have missed keys, because all their replicas have lost rows. "meridian status" names the stores. Delete again once they are repaired.';
 const SAMPLES_MAX = 5;
 /** The digits and the letters, each as its first character and the character after its last. */
 const WORD_CHARACTER_RANGES = ['0:', 'A[', 'a{', '\u00c0\u{10ffff}'];
+
+/** The command makes its own checks, which cover `--save` too. */
+const NO_WARNING = { onIncomplete: () => undefined };
 
 export function removeByPrefix(prefix: string, flags: DeletePrefixFlags, dependencies: Dependencies): Promise<void> {
   const remove = async (client: MeridianClient): Promise<void> => {
     if (flags.save === '-') throw new SettingError('--save', 'expected a file, because each row is synced to disk');
     if (flags.save !== undefined) await ensureNodeInResidency(client, flags, dependencies);
-    const count = await client.deletePrefix(prefix, { dryRun: true });
-    if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);
+    const probe = () => listFirstKey(prefix, flags, dependencies);
+    await withoutLag(flags, 'the deletion would miss keys. Nothing was deleted. Delete again', probe);
+    const count = await client.deletePrefix(prefix, { dryRun: true, ...NO_WARNING });
     const matches = { prefix, count };
-    const file = await confirmDeletion(client, matches, flags, dependencies);
+    const file = count === 0 ? undefined : await confirmDeletion(client, matches, flags, dependencies);
+    const startedMs = performance.now();
     if (file !== undefined)
-      return saveAndRemove(client, matches, resolve(dependencies.workingDirectory, file), flags, dependencies);
-    const progress = startProgress(dependencies, 'deleted', count, flags);
-    const deleted = await client
-      .deletePrefix(prefix, { onProgress: (done) => progress.update(done, done) })
-      .finally(() => progress.stop());
-    await printOutcome(`deleted ${countText(deleted)} keys`, { prefix, deleted }, flags, dependencies);
+      await saveAndRemove(client, matches, resolve(dependencies.workingDirectory, file), flags, dependencies);
+    else if (count > 0) await removeUnsaved(client, matches, flags, dependencies);
+    // The node may have been cut off while the operator was asked.
+    if (await withoutLag(flags, 'keys may be left. Delete again', probe, performance.now() - startedMs))
+      throw new CommandFailure(EXIT.failed, LOST_ROWS);
+    if (count === 0) throw new CommandFailure(EXIT.notFound, `No key begins with ${JSON.stringify(prefix)}.`);
   };
   return withClient(flags, dependencies, remove, parseKeepingRawValues);
+}
+
+/** The result is whether replicas of the prefix have lost rows. Its own client keeps receipts off the deletes of single keys. */
+function listFirstKey(
+  prefix: string,
+  { session: _file, ...flags }: DeletePrefixFlags,
+  dependencies: Dependencies,
+): Promise<{ readonly result: boolean; readonly receipt: Receipt | undefined }> {
+  return withClient({ ...flags, receipt: true }, dependencies, async (client, receipts) => {
+    await client.listPage({ prefix, values: false, pageSize: 1 });
+    return { result: receipts[0]?.mayMissKeys === true, receipt: receipts[0] };
+  });
+}
+
+async function removeUnsaved(
+  client: MeridianClient,
+  { prefix, count }: Matches,
+  flags: DeletePrefixFlags,
+  dependencies: Dependencies,
+): Promise<void> {
+  const progress = startProgress(dependencies, 'deleted', count, flags);
+  const deleted = await client
+    .deletePrefix(prefix, { onProgress: (done) => progress.update(done, done), ...NO_WARNING })
+    .finally(() => progress.stop());
+  await printOutcome(`deleted ${countText(deleted)} keys`, { prefix, deleted }, flags, dependencies);
 }
 
 /**

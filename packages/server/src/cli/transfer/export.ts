@@ -12,8 +12,8 @@ import { withRetries } from '../../bulk/retry-policy.ts';
 import { SettingError } from '../../config/setting-error.ts';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies, Output } from '../dependencies.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
 import { beforeSignalExit } from '../input/stop-signals.ts';
+import { withoutLag } from '../keys/lag-check.ts';
 import { ensureNoKeyIsMissing } from '../keys/lost-keys.ts';
 import { isOpen } from '../output/broken-outputs.ts';
 import { print, printLine, printNotice } from '../output/print.ts';
@@ -36,12 +36,7 @@ interface ExportCounts {
 type ReadPage = (cursor: string | undefined) => Promise<ListPage>;
 
 const PAGE_SIZE = 500;
-/** A node that can reach all other replicas reports a staleness of up to about 3 seconds. */
-const STALENESS_MS_MAX = 5_000;
-/** A stale page is read again for a while, because a node lags briefly after its start, or after a burst of writes. */
-const [STALE_RETRIES_MAX, STALE_PAUSE_MS] = [6, 500];
-const STALE_NODE =
-  'The node is cut off from other regions or stores, or lags behind them, so the export would lack writes. Export again when "meridian status --check" passes. Or add --consistency quorum for what a majority has, or --consistency eventual for what this region has.';
+const LOSS_BY_LAG = 'the export would lack writes. Export again';
 const NO_SNAPSHOT =
   'An export is not a snapshot: it may include only some of the writes made while it ran. For a copy that keeps transactions atomic, use "meridian backup create".';
 
@@ -87,25 +82,16 @@ function pageReader(
   checkRegion: (region: string) => void,
 ): ReadPage {
   const range = { ...(flags.prefix === undefined ? {} : { prefix: flags.prefix }), pageSize: PAGE_SIZE, values: true };
-  return async (cursor) => {
-    const fetchPage = () => client.listPage(range, cursor);
-    for (let retries = 0; retries <= STALE_RETRIES_MAX; retries++) {
-      if (retries > 0) await sleep(STALE_PAUSE_MS);
+  return (cursor) =>
+    withoutLag(flags, LOSS_BY_LAG, async () => {
+      const fetchPage = () => client.listPage(range, cursor);
       // Later pages are retried, so that a long export survives a node restart. The first page is not, so
       // that an unresponsive node is reported immediately.
       const page = await (cursor === undefined ? fetchPage() : withRetries(fetchPage, sleep));
       const receipt = receipts.at(-1);
       if (receipt) checkRegion(receipt.region);
-      if (flags.consistency !== undefined || !isStale(receipt)) return page;
-    }
-    throw new CommandFailure(EXIT.failed, STALE_NODE);
-  };
-}
-
-/** If all replicas have lost rows (`mayMissKeys`), no later export has more, so this one saves the rest before it fails. */
-function isStale(receipt: Receipt | undefined): boolean {
-  if (!receipt || receipt.mayMissKeys) return false;
-  return receipt.stalenessMs === null || receipt.stalenessMs > STALENESS_MS_MAX;
+      return { result: page, receipt };
+    });
 }
 
 /**

@@ -1,10 +1,11 @@
-// Prevents write routes from silently ignoring a conditional header or a dry run that they do not support.
+// Prevents routes from silently ignoring a safeguard that they do not support, such as a conditional header or a dry run.
 // Example: a client sends a batch with `If-Match`, which batches do not check. The client believes that its writes are
 // conditional, so the request is rejected instead of being applied unconditionally.
 
 import { invalidBody, MeridianError } from '@meridian/core/base/errors';
 import type { FastifyContextConfig, FastifyRequest, RouteOptions } from 'fastify';
 import { DRY_RUN_FIELDS } from '../request/body-shapes.ts';
+import { sessionsInBody } from '../request/call.ts';
 import { schemaPropertyNames } from '../request/unknown-names.ts';
 
 declare module 'fastify' {
@@ -16,6 +17,8 @@ declare module 'fastify' {
      * ignore the header if its writes, given a context, never replace values that the client has not seen.
      */
     keepsUnseenWrites?: boolean;
+    /** Set on a `GET` that returns several keys or values, and so has no version to which a condition could apply. */
+    readsSeveralValues?: boolean;
     /** Advice on where the route accepts conditions, if not in headers. */
     conditionAdvice?: string;
   }
@@ -38,18 +41,21 @@ const CONDITIONS: Readonly<Record<string, IsHarmless>> = {
   'Idempotency-Key': (_key, request, { isIdempotent = false }) =>
     typeof isIdempotent === 'boolean' ? isIdempotent : isIdempotent(request),
 };
+/** The headers with which clients guard a read. `If-None-Match` only allows a shorter response. */
+const READ_CONDITIONS: typeof CONDITIONS = { 'If-Match': neverHarmless, 'Meridian-Max-Staleness': neverHarmless };
 const DRY_RUN_HEADERS = ['meridian-dry-run', 'meridian-dryrun', 'dry-run', 'x-dry-run'];
 const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
- * Makes a write route reject every conditional header that its schema does not declare, and any dry run that it would
+ * Makes a route reject every conditional header that its schema does not declare, and any dry run that it would
  * not notice. Schemas reject unknown parameters and fields, but must allow unknown headers.
  */
 export function rejectIgnoredConditions(route: RouteOptions): void {
-  if ([route.method].flat().every((method) => READ_METHODS.has(method))) return;
   const { handler, schema, config = {} } = route;
+  const isRead = [route.method].flat().every((method) => READ_METHODS.has(method));
+  if (isRead && !config.readsSeveralValues) return;
   const declaredHeaders = schemaPropertyNames(schema?.headers);
-  const undeclaredConditions = Object.entries(CONDITIONS)
+  const undeclaredConditions = Object.entries(isRead ? READ_CONDITIONS : CONDITIONS)
     .filter(([name]) => !declaredHeaders.includes(name))
     .map(([name, isHarmless]) => ({ name, header: name.toLowerCase(), isHarmless }));
   const advice = dryRunAdvice(route);
@@ -64,7 +70,9 @@ export function rejectIgnoredConditions(route: RouteOptions): void {
       const value = request.headers[header];
       if (value !== undefined && !isHarmless(value, request, config)) throw notSupported(name, config);
     }
-    rejectMisplacedDryRun(request, fields, advice);
+    if (request.headers['meridian-session'] && sessionsInBody(request))
+      throw notSupported('Meridian-Session', { conditionAdvice: 'Its tokens are those in "sessions".' });
+    if (!isRead) rejectMisplacedDryRun(request, fields, advice);
     return handler.call(this, request, reply);
   };
 }

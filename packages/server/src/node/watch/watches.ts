@@ -10,11 +10,12 @@
 // on a *detour*: a view whose sources are not the nearest replicas.
 
 import { MeridianError } from '@meridian/core/base/errors';
-import { recordKey } from '@meridian/core/base/ids';
+import { recordKey, storeNameOf } from '@meridian/core/base/ids';
 import type { StoreCommit } from '../../ports/store.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { DeciderReads } from '../eventual/decider-reads.ts';
 import type { KeyValues } from '../kv/key-values.ts';
+import type { Listing } from '../kv/listing/listing.ts';
 import type { Tokens } from '../kv/tokens.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import { Deadline } from '../runtime/deadline.ts';
@@ -81,6 +82,7 @@ interface WatchCollaborators extends StrongStalenessDependencies {
    */
   readonly deciderReads: DeciderReads;
   readonly keyValues: KeyValues;
+  readonly listing: Pick<Listing, 'waitForSession'>;
   readonly tokens: Tokens;
 }
 
@@ -164,8 +166,19 @@ export class Watches implements WatchService {
   }
 
   /** Opens a client's watch, which may take detours. */
-  open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
-    return this.#open(namespace, watchRequest, sink, options, true);
+  async open(namespace: string, watchRequest: WatchRequest, sink: WatchSink, options: RequestOptions): Promise<Watch> {
+    if (options.level === 'session') await this.#waitForSession(namespace, watchRequest, options);
+    return await this.#open(namespace, watchRequest, sink, options, true);
+  }
+
+  /** Waits until the nearest sources have what the session has seen. A session token names no write of a strong key. */
+  async #waitForSession(name: string, { scope }: WatchRequest, options: RequestOptions): Promise<void> {
+    const { namespaces, listing } = this.#collaborators;
+    const namespace = await namespaces.find(name, options);
+    if (namespace.mode === 'strong') return;
+    const sources = new Set(this.#views.nearestView(name, scope).view.sourceByPartition);
+    const keys = scope.isPrefix ? { prefix: scope.text } : { prefix: scope.text, end: `${scope.text}\0` };
+    await listing.waitForSession(namespace, keys, Array.from(sources, storeNameOf), options);
   }
 
   async #open(

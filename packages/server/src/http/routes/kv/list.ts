@@ -68,6 +68,7 @@ export function listKeysRoute(app: App, http: HttpContext, base: KeyPathBase): v
   rawRoute(app, http, {
     method: 'GET',
     url: `${base}/kv/`,
+    config: { readsSeveralValues: true },
     schema: {
       tags: ['Keys and values'],
       operationId: 'listKeys',

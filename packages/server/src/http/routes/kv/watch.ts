@@ -36,6 +36,9 @@ const WatchQuery = strictObject({
   ),
 });
 const WatchHeaders = Type.Object({
+  'Meridian-Session': Type.Optional(
+    Type.String({ description: 'A session token. The watch starts once its replicas have what the session has seen.' }),
+  ),
   'Last-Event-ID': Type.Optional(
     Type.String({ description: 'Overrides `cursor`. Browsers send it when they reconnect.' }),
   ),
@@ -53,6 +56,7 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
     method: 'GET',
     url: `${base}/watch`,
     exposeHeadRoute: false,
+    config: { readsSeveralValues: true },
     schema: {
       tags: ['Keys and values'],
       operationId: 'watch',
@@ -66,7 +70,15 @@ export function watchRoute(app: App, http: HttpContext, base: KeyPathBase): void
       headers: WatchHeaders,
       response: responses(
         { 200: { description: 'The events.', content: { 'text/event-stream': { schema: Type.String() } } } },
-        ['INVALID_KEY', 'INVALID_CURSOR', 'NAMESPACE_NOT_FOUND', 'QUORUM_UNAVAILABLE', 'UPGRADE_NOT_READY'],
+        [
+          'INVALID_KEY',
+          'INVALID_CURSOR',
+          'INVALID_SESSION',
+          'SESSION_NOT_COVERED',
+          'NAMESPACE_NOT_FOUND',
+          'QUORUM_UNAVAILABLE',
+          'UPGRADE_NOT_READY',
+        ],
       ),
     },
     respond: watch,

@@ -47,6 +47,7 @@ export function ledgerRoutes(app: App, http: HttpContext): void {
   rawRoute(app, http, {
     method: 'GET',
     url: '/namespaces/:ns/ledger',
+    config: { readsSeveralValues: true },
     schema: {
       tags,
       operationId: 'getLedger',

@@ -201,7 +201,24 @@ export class Listing implements ListingService {
     const deleteResults = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
     const session = this.#tokens.joinSessions([page, ...deleteResults.map(({ head }) => head)]);
     const failure: unknown = results.find((result) => result.status === 'rejected')?.reason;
-    return { deleted: deleteResults.filter(({ existed }) => existed).length, cursor: page.cursor, session, failure };
+    const deleted = deleteResults.filter(({ existed }) => existed).length;
+    return { deleted, cursor: page.cursor, session, receipt: page.receipt, failure };
+  }
+
+  /**
+   * Waits until each of `stores` has the session's writes to the keys with a prefix. A store waits for them before it
+   * reads a page, so this requests the smallest one.
+   * @throws INVALID_SESSION, SESSION_NOT_COVERED, REPLICA_UNAVAILABLE
+   */
+  async waitForSession(
+    namespace: Namespace,
+    keys: Pick<KeyRange, 'prefix' | 'end'>,
+    stores: readonly StoreName[],
+    options: RequestOptions,
+  ): Promise<void> {
+    const request = startRequest(this.#context.clock, { ...options, level: 'session' });
+    const progress = this.#createProgress(namespace, { ...keys, limit: 1 }, '', request, false);
+    await this.#pages.read(stores, { ...buildPageRequest(progress, 1, stores), mayOmitDeleted: false });
   }
 
   /** The access guard writes the audit log, from the result. */
