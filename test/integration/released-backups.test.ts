@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { runCommand } from '@meridian/server/cli/command-line.testing';
 import { expect, it, onTestFinished } from 'vitest';
+import { adoptDatabases } from '../released/adopt-databases.ts';
 import { playRedisSession } from '../released/redis-session.ts';
 import { NEWEST } from '../released/releases.ts';
 import { newCluster } from '../support/cluster.ts';
@@ -22,6 +23,7 @@ async function restored(format: number) {
     });
     expect(code, err).toBe(0);
   }
+  await adoptDatabases(cluster.client('sa-1'));
   return { cluster, redisPort: ports.get('sa-1') as number };
 }
 

@@ -80,7 +80,7 @@ describe(`a program that follows the manual of ${NEWEST} works`, () => {
       'HTTP program',
       steps.map(([name, run]) => [name, () => run(cluster.url(NODE))]),
     );
-    await cluster.client(NODE).putNamespace('default-1', { mode: 'strong' });
+    await cluster.client(NODE).putNamespace('default-1', { mode: 'strong', databaseOf: 'default' });
     await playRedisSession(redisPorts.get(NODE) as number, releasedText(NEWEST, 'redis-session.txt'));
   });
 

@@ -8,6 +8,7 @@ import { goOnFromWriteIds } from '../released/0.9.0/going-on.ts';
 import { goOnFromRefill } from '../released/0.10.0/going-on.ts';
 import { goOnFromMending } from '../released/0.11.0/going-on.ts';
 import { goOnFromResidency } from '../released/0.12.0/going-on.ts';
+import { adoptDatabases } from '../released/adopt-databases.ts';
 import { expectOnlyListedBreaks } from '../released/breaks.ts';
 import { type Contents, contentsAt } from '../released/contents.ts';
 import { metricChanges, metricsInPlainForm } from '../released/metrics.ts';
@@ -53,6 +54,7 @@ export function itOpensStoresOf(releases: readonly Release[]): void {
         const ports = embedded === 'leveldb' ? [...redisPorts.values()] : [];
         for (const port of ports) await playRedisSession(port, releasedText(release, 'redis-stored.txt'));
         const clients = cluster.nodes.map((node) => cluster.client(node, { timeoutMs: 30_000 }));
+        await adoptDatabases(clients[0] as (typeof clients)[number]);
         if (release === '0.4.0') await goOnChanging(clients, tokens as LaterTokens);
         if (release === '0.5.0') await goOnFromNotes(clients, tokens as NotedTokens);
         if (release === '0.6.0') await goOnFromOverruled(clients, tokens as OverruledTokens);

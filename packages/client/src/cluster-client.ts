@@ -139,19 +139,21 @@ export class ClusterClient {
   /**
    * Drops a namespace, and returns the time until which it can be restored. With `purge`, its data is removed
    * immediately, and that time is `null`. `purge` also works on an already dropped namespace. If an earlier
-   * namespace of this name can still be restored, `purge` needs the `id` of the one to remove.
+   * namespace of this name can still be restored, `purge` needs the `id` of the one to remove. `databases` lists the
+   * numbered Redis databases that went with it, if there were any.
    */
   async dropNamespace(
     name: string,
     options?: { readonly purge?: boolean; readonly id?: string },
-  ): Promise<{ readonly restorableUntil: string | null }> {
+  ): Promise<{ readonly restorableUntil: string | null; readonly databases?: readonly string[] }> {
     const { purge, id } = validateOptions('dropNamespace', options, ['purge', 'id']);
     const query = { confirm: name, purge: purge ? 'true' : undefined, id };
     const response = ensureSuccess(
       await this.#requests.connection.send({ method: 'DELETE', path: namespacePath(name), query }),
     );
     if (response.status !== 204) throw notMeridianError(this.#requests.connection.endpoint, response.status);
-    return { restorableUntil: response.headers.get('meridian-restorable-until') };
+    const databases = response.headers.get('meridian-dropped-databases')?.split(',');
+    return { restorableUntil: response.headers.get('meridian-restorable-until'), ...(databases && { databases }) };
   }
 
   /**

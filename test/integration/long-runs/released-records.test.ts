@@ -126,7 +126,7 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
   });
 
   it('show the same once the upgrade is finished', async () => {
-    await succeed(['upgrade', 'finish'], frontEnds.cluster.url(US));
+    await succeed(['upgrade', 'finish', '--adopt-databases'], frontEnds.cluster.url(US));
     expect(await frontEnds.shownInAll('kept:')).toEqual(kept);
     expect(await frontEnds.shownInAll('released:')).toEqual(changed);
     expect(await frontEnds.shownInAll('upgraded:')).toEqual(withSumsAsNumbers(changed));

@@ -48,8 +48,8 @@ export class FrontEnds {
 
   async makeNamespaces(): Promise<void> {
     const client = this.cluster.client(this.cluster.nodes[0] as string);
-    await client.putNamespace(NAMESPACES.strong, { mode: 'strong' });
-    await client.putNamespace(NAMESPACES.lww, { conflict: 'lww' });
+    await client.putNamespace(NAMESPACES.strong, { mode: 'strong', databaseOf: 'default' });
+    await client.putNamespace(NAMESPACES.lww, { conflict: 'lww', databaseOf: 'default' });
   }
 
   async #start(node: string): Promise<void> {

@@ -17,8 +17,8 @@ import { complete, expectText, textOf } from './fixtures.ts';
 
 const SHOP = 'shop.1' as NamespaceId;
 
-/** The fixture `resident-namespace` has these fields. */
-type WithoutResidency<Fields> = Omit<Fields, 'residency' | 'residencyChangedAtMs'>;
+/** The fixtures `resident-namespace` and `redis-databases` have these fields. */
+type WithoutResidency<Fields> = Omit<Fields, 'residency' | 'residencyChangedAtMs' | 'databaseOf' | 'databases'>;
 
 function catalogWith(key: string, fixture: string): KnownDefinitions {
   const catalog = new KnownDefinitions(xxh3Hashes);
@@ -59,6 +59,14 @@ it('a namespace with a residency is read and written', () => {
   const resident = { placement: { eu: 1 }, residency: ['eu', 'ch'], residencyChangedAtMs: 1000 };
   expectText(encodeDefinition({ ...DEFAULT_DEFINITION, ...resident } satisfies Definition), 'resident-namespace');
   expect(catalogWith('shop', 'resident-namespace').get('shop')).toMatchObject(resident);
+});
+
+it('the links of Redis databases are read and written', () => {
+  const links = { databaseOf: null, databases: { ownerId: 'shop-2.1' as NamespaceId, numbers: [1, 3] } };
+  expectText(encodeDefinition({ ...DEFAULT_DEFINITION, ...links } satisfies Definition), 'redis-databases');
+  expect(catalogWith('shop-2', 'redis-databases').get('shop-2')).toMatchObject(links);
+  expectText(encodeDefinition({ ...DEFAULT_DEFINITION, databaseOf: SHOP } satisfies Definition), 'redis-database');
+  expect(catalogWith('shop-1', 'redis-database').get('shop-1')).toMatchObject({ databaseOf: SHOP });
 });
 
 it('a layout in the middle of a change is read and written', () => {

@@ -61,6 +61,14 @@ fixtures:
     json: |
       {"generation":1,"isDropped":false,"mode":"eventual","conflict":"siblings","placement":{"eu":1},"defaultTtlSeconds":null,
        "ledgerKeepSeconds":604800,"residency":["eu","ch"],"residencyChangedAtMs":1000}
+  redis-databases:
+    json: |
+      {"generation":1,"isDropped":false,"mode":"eventual","conflict":"siblings","placement":"all","defaultTtlSeconds":null,
+       "ledgerKeepSeconds":604800,"databaseOf":null,"databases":{"ownerId":"shop-2.1","numbers":[1,3]}}
+  redis-database:
+    json: |
+      {"generation":1,"isDropped":false,"mode":"eventual","conflict":"siblings","placement":"all","defaultTtlSeconds":null,
+       "ledgerKeepSeconds":604800,"databaseOf":"shop.1"}
   namespace:
     parsedIn:
       - server/src/node/store/catalog/stored-definition.ts

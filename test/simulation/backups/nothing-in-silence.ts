@@ -175,8 +175,9 @@ async function ensureKeys(operator: Operator, names: readonly string[]): Promise
 
 /** The settings of each namespace, as the API shows them. */
 function settingsOf({ cluster }: Operator): ReadonlyMap<string, Settings> {
-  const all = cluster.members[0]!.process!.node.service.namespaces.all();
-  return new Map(all.map((namespace) => [namespace.name, renderNamespace(namespace) as Settings]));
+  const { service } = cluster.members[0]!.process!.node;
+  const all = service.namespaces.all();
+  return new Map(all.map((namespace) => [namespace.name, renderNamespace(namespace, service) as Settings]));
 }
 
 function someChanges({ random }: Operator): NamespaceChange {

@@ -105,7 +105,7 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
     namespaceNames: async () => service.namespaces.all().map(({ name }) => name),
     async settingsOf(name) {
       const namespace = live(name);
-      return namespace && JSON.parse(JSON.stringify(renderNamespace(namespace)));
+      return namespace && JSON.parse(JSON.stringify(renderNamespace(namespace, service)));
     },
     namespaceId: async (name) => live(name)!.id,
     hasKeys: async (name) => (await itemsOf(name)).length > 0,
@@ -142,6 +142,9 @@ export function callsOf(member: Member, cluster: SimulatedCluster, requests: Req
         cluster,
         service.backupRestore.prepare(name, fromApi(settings), { generation, versionBase }, options()),
       );
+    },
+    async setDatabaseOf(name, databaseOf) {
+      await inVirtualTime(cluster, service.namespaces.put(name, { databaseOf }, options()));
     },
     write(into, records, how) {
       const decoded = records.map(({ key, values, past, includes }) => ({

@@ -5,6 +5,7 @@ import { BURST_MUTATIONS } from './bursts.ts';
 import { CLIENT_MUTATIONS } from './client.ts';
 import { COMMIT_ID_MUTATIONS } from './commit-ids.ts';
 import { COUNTER_MUTATIONS } from './counters.ts';
+import { DATABASE_MUTATIONS } from './databases.ts';
 import { HOME_MUTATIONS } from './home-reads.ts';
 import { HOT_KEY_MUTATIONS } from './hot-keys.ts';
 import { INCOMPLETE_STORE_MUTATIONS } from './incomplete-stores.ts';
@@ -58,6 +59,7 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...READINESS_MUTATIONS,
   ...INCOMPLETE_STORE_MUTATIONS,
   ...REGION_MUTATIONS,
+  ...DATABASE_MUTATIONS,
   ...APPLICATION_MUTATIONS,
   ...SLOW_PART_MUTATIONS,
   ...COUNTER_MUTATIONS,

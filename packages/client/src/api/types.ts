@@ -318,6 +318,11 @@ export interface NamespaceSettings {
    * means, for each key, the region that last wrote it.
    */
   readonly localReads?: 'none' | 'all' | 'home' | readonly string[];
+  /**
+   * For a namespace called `NAME-1` to `NAME-15`: `NAME` makes it a numbered Redis database of that namespace, whose
+   * placement, residency and drop it then follows. `null` declares that it is no database.
+   */
+  readonly databaseOf?: string | null;
 }
 
 export interface NamespaceInfo extends NamespaceSettings {

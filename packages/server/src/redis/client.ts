@@ -1,3 +1,4 @@
+import { namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { RequestOptions } from '../node/service/request.ts';
 import type { Identity, Service } from '../node/service/service.ts';
@@ -200,11 +201,4 @@ export class Client {
       'rejected a Redis command; further rejections of this kind are not logged',
     );
   }
-}
-
-export const DATABASE_COUNT = 16;
-
-/** Each Redis database is a namespace: database 0 of the user `shop` is `shop`, and database 3 is `shop-3`. */
-export function namespaceOfDatabase(user: string, database: number): string {
-  return database === 0 ? user : `${user}-${database}`;
 }

@@ -43,8 +43,8 @@ export class Keyspace {
   /** The connection's share of memory and of event loop time. */
   readonly budget: Budget;
   readonly service: Service;
-  readonly name: string;
   readonly options: RequestOptions;
+  readonly #name: string;
   /** The namespace of database 0. */
   readonly #user: string;
   #seemsStrong: boolean | undefined;
@@ -61,8 +61,18 @@ export class Keyspace {
     this.frontEnd = frontEnd;
     this.budget = budget;
     this.service = service;
-    this.name = name;
+    this.#name = name;
     this.options = options;
+  }
+
+  /**
+   * The name for calls of the service. A numbered database is checked at each use, because clients continue after a
+   * failed `SELECT`, and because another namespace can take the name while the connection is open.
+   * @throws NAMESPACE_NOT_FOUND, NAMESPACE_CONFLICT, FORBIDDEN
+   */
+  get name(): string {
+    if (this.#name !== this.#user) this.service.namespaces.checkDatabase(this.#name, this.options);
+    return this.#name;
   }
 
   /** By the cluster's clock. */
@@ -78,7 +88,7 @@ export class Keyspace {
   get seemsStrong(): boolean {
     this.#seemsStrong ??= this.service.namespaces
       .all()
-      .some(({ name, mode }) => name === this.name && mode === 'strong');
+      .some(({ name, mode }) => name === this.#name && mode === 'strong');
     return this.#seemsStrong;
   }
 
@@ -89,7 +99,7 @@ export class Keyspace {
 
   /** The name under which this client's `SCAN` cursors are counted in the node's cache. */
   get cacheOwner(): string {
-    return `${this.name} ${this.service.client?.name ?? ''}`;
+    return `${this.#name} ${this.service.client?.name ?? ''}`;
   }
 
   /**

@@ -213,7 +213,7 @@ describe('the setting atomicOnly', () => {
   it('covers the numbered databases that lack it, and the error names the namespace to change', async () => {
     const { service, connect } = await openResp();
     await service.namespaces.put('shop', {}, OPTIONS);
-    await service.namespaces.put('shop-2', { atomicOnly: true }, OPTIONS);
+    await service.namespaces.put('shop-2', { atomicOnly: true, databaseOf: 'shop' }, OPTIONS);
     const replyIn = async (database: number) =>
       (await connect().pipeline('AUTH shop any', `SELECT ${database}`, ...multi(['SET', 'a', '1'], ['DBSIZE']))).at(-1);
     expect(await replyIn(1)).toMatch(/^-EXECABORT.* create shop --update --no-atomic-only$/);

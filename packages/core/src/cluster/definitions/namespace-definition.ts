@@ -79,7 +79,8 @@ export function namespaceFromDefinition(name: string, definition: Definition | H
 
 /** Extracts the namespace's own fields, omitting the bookkeeping fields of the catalog entry. */
 export function pickNamespaceFields(entry: NamespaceFields): NamespaceFields {
-  return { ...settingsOf(entry), versionBase: entry.versionBase, residencyChangedAtMs: entry.residencyChangedAtMs };
+  const { versionBase, residencyChangedAtMs, databaseOf, databases } = entry;
+  return { ...settingsOf(entry), versionBase, residencyChangedAtMs, databaseOf, databases };
 }
 
 export function lastGenerationOf({ generation, lastGeneration = 0 }: Definition): number {

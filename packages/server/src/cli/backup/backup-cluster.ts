@@ -45,6 +45,9 @@ export function createRestoreCluster(flags: ClientFlags, dependencies: Dependenc
     async swapInNamespace(name, id) {
       await client.restoreNamespace(name, id, { replace: true });
     },
+    async setDatabaseOf(name, databaseOf) {
+      await client.putNamespace(name, { databaseOf });
+    },
     droppedNamespaces: () => client.droppedNamespaces(),
     // `undefined` if the cluster has no access control.
     roleNames: async () =>

@@ -165,7 +165,9 @@ describe('meridian namespace', () => {
     const rejected = await runCommand(purge, { env, stdin: '\n', isInteractive: true });
     expect(rejected).toMatchObject({
       code: 1,
-      err: expect.stringContaining('remove the namespace shop with all its keys? This cannot be undone'),
+      err: expect.stringContaining(
+        'remove the namespace shop with all its keys, and any Redis databases that it owns? This cannot be undone',
+      ),
     });
     const asJson = await runCommand([...purge, '--json'], { env, stdin: 'n\n', isInteractive: true });
     expect(

@@ -56,7 +56,7 @@ export function addNamespaceCommands(root: Command, dependencies: Dependencies):
   command(
     'drop',
     'drop a namespace and all its keys',
-    'Drops a namespace and all its keys. It can be restored for a day, or as set by --drop-retention-seconds on the node.',
+    'Drops a namespace with all its keys and numbered Redis databases. It can be restored for a day, or as set by --drop-retention-seconds on the node.',
   )
     .argument('<NAME>')
     .option('--purge', 'remove the data immediately and permanently; also works on a dropped namespace')

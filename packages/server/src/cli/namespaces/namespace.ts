@@ -136,21 +136,22 @@ export async function drop(
   // `loss: 'named'` exempts scripts from the prompt, because the command line names what is deleted.
   if (purge)
     await confirm(
-      `Permanently remove the namespace ${id ?? name} with all its keys? This cannot be undone.`,
+      `Permanently remove the namespace ${id ?? name} with all its keys, and any Redis databases that it owns? This cannot be undone.`,
       flags,
       dependencies,
       { loss: 'named' },
     );
-  const { restorableUntil } = await clientOf(flags, dependencies).dropNamespace(name, {
+  const { restorableUntil, databases } = await clientOf(flags, dependencies).dropNamespace(name, {
     purge,
     ...(id === undefined ? {} : { id }),
   });
   const endpointFlag = flags.endpoint === undefined ? '' : ` --endpoint ${endpointOf(flags, dependencies)}`;
+  const dropped = `${id ?? name}${databases ? `, with its Redis databases ${databases.join(', ')}` : ''}`;
   const line =
     restorableUntil === null
-      ? `Dropped ${id ?? name}. Its data is removed and cannot be restored.`
-      : `Dropped ${name}. Until ${momentText(restorableUntil)} it can be restored with: meridian namespace restore ${name}${endpointFlag}`;
-  await printOutcome(line, { name, restorableUntil }, flags, dependencies);
+      ? `Dropped ${dropped}. Its data is removed and cannot be restored.`
+      : `Dropped ${dropped}. Until ${momentText(restorableUntil)} it can be restored with: meridian namespace restore ${name}${endpointFlag}`;
+  await printOutcome(line, { name, restorableUntil, ...(databases && { databases }) }, flags, dependencies);
 }
 
 export async function restore(
@@ -185,11 +186,13 @@ function detailsOf({
   localReads,
   atomicOnly,
   keepDeletedSeconds,
+  databaseOf,
 }: NamespaceInfo): Record<
-  Exclude<ApiName, 'mode' | 'conflict' | 'placement' | 'defaultTtl' | 'quotaBytes'>,
+  Exclude<ApiName | 'databaseOf', 'mode' | 'conflict' | 'placement' | 'defaultTtl' | 'quotaBytes'>,
   readonly [title: string, text: string | false | undefined]
 > {
   return {
+    databaseOf: ['database of', databaseOf ?? undefined],
     residency: ['residency', residency?.join(', ')],
     ledger: ['ledger', durationText((ledger?.keepSeconds ?? 0) * 1_000)],
     partitionBy: ['partitions', partitionBy && `by ${partitionBy}`],

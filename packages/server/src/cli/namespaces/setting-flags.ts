@@ -19,7 +19,7 @@ interface SettingFlag<Value> {
 }
 
 /** The flag for each setting, in help order. A setting that the client's type lacks causes a compile error here. */
-const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> } = {
+const FLAGS: { readonly [Name in ApiName | 'databaseOf']: SettingFlag<NamespaceSettings[Name]> } = {
   mode: {
     option: new Option('--mode <MODE>', 'the consistency mode: eventual, or strong (consensus on each key)').choices([
       'eventual',
@@ -95,6 +95,14 @@ const FLAGS: { readonly [Name in ApiName]: SettingFlag<NamespaceSettings[Name]> 
       '--no-atomic-only',
       'let a Redis MULTI, MSET or RENAME run in parts if it cannot be atomic, as for a cache',
     ),
+  },
+  databaseOf: {
+    option: new Option(
+      '--database-of <NAME>',
+      'make NAME-1 to NAME-15 a numbered Redis database of NAME, whose placement, residency and drop it then follows',
+    ),
+    opposite: new Option('--no-database-of', 'declare that it is no Redis database, despite its name'),
+    toSetting: (owner: string | false) => (owner === false ? null : owner),
   },
 };
 

@@ -3,6 +3,7 @@
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/api/types';
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
+import { adoptionCommand, unadoptedDatabases } from '@meridian/core/cluster/definitions/databases';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import { isPlacedWithin } from '@meridian/core/cluster/placement/residency';
 import type { FileDigests } from '../../config/file-digests.ts';
@@ -436,6 +437,16 @@ function latencyFindings({ nodes, health, agreed }: Examination): readonly Check
   });
 }
 
+function redisFindings({ agreed }: Examination): readonly CheckResult[] {
+  if (typeof agreed === 'string') return [];
+  return unadoptedDatabases(agreed.namespaces).map((name) =>
+    advice(
+      `${name} is named like a numbered Redis database, but is not adopted`,
+      `If it is one: ${adoptionCommand(name)}\nOtherwise: meridian namespace create ${name} --update --no-database-of`,
+    ),
+  );
+}
+
 function alertFindings({ nodes }: Examination): readonly CheckResult[] {
   if (nodes.some(({ machine }) => machine?.hasAlertWebhook))
     return [ok('alerts are sent to a webhook; test it with --test-alert')];
@@ -462,6 +473,7 @@ const CHECKS = {
   zones: zoneFindings,
   survival: survivalFindings,
   residency: residencyFindings,
+  redis: redisFindings,
   latency: latencyFindings,
   alerts: alertFindings,
 };

@@ -81,6 +81,7 @@ export function addOperatorCommands(root: Command, dependencies: Dependencies): 
         'Enables the features that the previous release cannot handle. Run it once all nodes run the new version. It prevents rollback.',
       ),
   )
+    .option('--adopt-databases', 'first adopt each namespace NAME-1 to NAME-15 as a numbered Redis database of NAME')
     .option('--yes', 'skip the confirmation prompt, which appears only in a terminal')
     .action(async (flags) => (await import('./upgrade.ts')).finish(flags, dependencies));
 

@@ -23,7 +23,7 @@ import { SIBLINGS_MAX } from '../request/body-shapes.ts';
 import { namespaceFromPath } from '../request/call.ts';
 import { decodeBase64 } from '../request/envelope.ts';
 import { jsonRoute } from '../response/typed-route.ts';
-import { NamespaceBody } from './namespaces/namespaces.ts';
+import { NAMESPACE_FIELDS } from './namespaces/namespaces.ts';
 import { decodeValue, versionVectorSchema } from './portable-records.ts';
 import { jsonResponse, operationResponses, WRITE_ERRORS } from './responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, OptionsQuery, strictModel } from './schemas.ts';
@@ -93,7 +93,7 @@ const Prepared = model('PreparedNamespace', { id: Type.String() });
 
 /** The settings of the namespace to prepare. The `former…` fields describe the namespace in the backup. */
 const PrepareBody = strictModel('BackedUpNamespace', {
-  ...NamespaceBody.properties,
+  ...NAMESPACE_FIELDS,
   formerGeneration: Type.Optional(
     Type.Integer({
       minimum: 0,

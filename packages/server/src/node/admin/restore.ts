@@ -17,7 +17,11 @@ import { withTtl } from '../kv/ttl.ts';
 import type { DefinitionRegisters } from '../namespaces/definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceNotFound } from '../namespaces/namespace-errors.ts';
 import { ensureValidPlacement, ensureWillHaveReplicas } from '../namespaces/placement-checks.ts';
-import { ensureKeepsResidency, ensurePlacedWithin } from '../namespaces/residency-checks.ts';
+import {
+  ensureDatabasesKeepResidency,
+  ensureKeepsResidency,
+  ensurePlacedWithin,
+} from '../namespaces/residency-checks.ts';
 import { type RunningRequest, startRequest } from '../runtime/deadline.ts';
 import type {
   RestoreCounts,
@@ -98,6 +102,7 @@ export class Restore implements RestoreService {
       // A definition keeps the hidden namespaces of its name in `kept`. The last one is the namespace just prepared.
       const { placement, residency } = changed.kept?.at(-1) ?? changed;
       if (!changed.isDropped) ensureKeepsResidency(name, changed.residency, residency);
+      if (!changed.isDropped) ensureDatabasesKeepResidency(name, changed, residency);
       ensurePlacedWithin(name, placement, residency);
       ensureWillHaveReplicas(placement, this.#context);
       return changed;

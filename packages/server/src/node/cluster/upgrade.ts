@@ -53,6 +53,8 @@ export interface UpgradeDependencies {
   readonly peers: Peers;
   /** Whether an operator has retired the store, so that an upgrade does not wait for it. */
   readonly isRetired: (store: StoreName) => boolean;
+  /** Throws if an operator must take a step before the upgrade can be finished. */
+  readonly ensureMayFinish?: () => void;
   readonly clock: Clock;
   readonly log: Log;
   /** The release number of this program, such as `0.12.0`, as opposed to its protocol version. */
@@ -261,7 +263,7 @@ export class Upgrade implements UpgradeService {
 
   /**
    * Finishes a rolling upgrade: makes all stores require this program's protocol version, and resolves once they do.
-   * @throws UPGRADE_NOT_READY if a node is unreachable or runs the previous release; nothing was changed
+   * @throws UPGRADE_NOT_READY if a node is unreachable or runs the previous release, or a step is missing; nothing was changed
    * @throws OUTCOME_UNKNOWN on a timeout; the nodes then continue by themselves
    */
   async finish(options: RequestOptions): Promise<UpgradeStatus> {
@@ -276,6 +278,7 @@ export class Upgrade implements UpgradeService {
       return this.status();
     }
     if (waitingFor.length > 0) throw notReadyError(waitingFor);
+    this.#dependencies.ensureMayFinish?.();
     const deadline = new Deadline(clock, options.timeoutMs);
     await this.#require(this.#newestVersion).catch((error: unknown) => {
       if (!(error instanceof StoreFailedError || error instanceof StoreFullError)) throw error;

@@ -73,14 +73,14 @@ export class DefinitionRegisters<Stored extends object = Definition> {
   /**
    * Changes a definition, and retries if another change intervened between the read and the write. `change` returns the new
    * definition, or `undefined` to keep the old one. When this resolves, all connected nodes use the new definition.
-   * `afterRead` runs before each call of `change`, to read what else it depends on.
+   * `afterRead` runs before each call of `change`, to read or change what else it depends on.
    * @throws QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN, and any error of `change`
    */
   async change<Changed extends Stored | undefined>(
     name: string,
     options: RequestOptions,
     change: (currentDefinition: Stored | undefined) => Changed,
-    afterRead?: () => Promise<void>,
+    afterRead?: (currentDefinition: Stored | undefined) => Promise<void> | undefined,
   ): Promise<Changed> {
     const request = startRequest(this.#context.clock, options);
     for (;;) {
@@ -93,7 +93,7 @@ export class DefinitionRegisters<Stored extends object = Definition> {
         await this.#write(name, known.definition, version, request);
         continue;
       }
-      if (afterRead) await afterRead();
+      if (afterRead) await afterRead(currentDefinition);
       const newDefinition = change(currentDefinition);
       if (newDefinition === undefined || (await this.#write(name, newDefinition, version, request)))
         return newDefinition;

@@ -16,9 +16,17 @@ import {
 } from '@meridian/core/cluster/definitions/namespace-definition';
 import { DEFAULT_NAMESPACE, type Namespace } from '@meridian/core/cluster/placement/namespace';
 import { Job, type PassResult } from '../runtime/job.ts';
-import type { DropService } from '../service/namespaces.ts';
-import type { RequestOptions } from '../service/request.ts';
+import type { AdminOptions, DropService } from '../service/namespaces.ts';
 import type { NodeContext } from '../store/context.ts';
+import {
+  changeDatabases,
+  checkDatabases,
+  type DatabaseChange,
+  dropping,
+  NO_CHANGE,
+  purging,
+  restoring,
+} from './database-drops.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import {
   ambiguousNameError,
@@ -30,7 +38,7 @@ import {
   unknownIdError,
 } from './namespace-errors.ts';
 import { ensureWillHaveReplicas } from './placement-checks.ts';
-import { ensureKeepsResidency } from './residency-checks.ts';
+import { ensureDatabasesKeepResidency, ensureKeepsResidency } from './residency-checks.ts';
 
 type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'peers' | 'placement' | 'self'>;
 
@@ -45,8 +53,9 @@ const PAUSE_MS = 5_000;
 const REMOVE_TIMEOUT_MS = 5_000;
 
 /**
- * Drops and restores namespaces, and ends the retention of dropped ones. All three only change the definition that is
- * stored under the namespace's name. Each time a name is created again, the new namespace gets a new *generation*, and
+ * Drops and restores namespaces, and ends the retention of dropped ones. All three only change definitions:
+ * the one under the namespace's name, and those of its Redis databases (`database-drops.ts`).
+ * Each time a name is created again, the new namespace gets a new *generation*, and
  * so a new id. The definition's `kept` lists the dropped generations that can still be restored. Every store deletes
  * the data of any other dropped generation (`purge.ts`).
  */
@@ -81,26 +90,34 @@ export class NamespaceDrops implements DropService {
    * Drops a namespace, and returns what can be restored and until when, or `undefined` if the data is removed
    * immediately. It is idempotent, so a client that retries after a lost response gets the same result.
    */
-  async drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined> {
-    const definition = await this.#change(name, options, (existing) =>
-      existing.isDropped
-        ? existing
-        : definitionAfterDrop(existing, this.#context.clusterClock.wallMs(), this.#retentionMs),
+  async drop(name: string, options: AdminOptions): Promise<DroppedNamespace | undefined> {
+    const { clusterClock } = this.#context;
+    const definition = await this.#change(
+      name,
+      options,
+      (existing) =>
+        existing.isDropped ? existing : definitionAfterDrop(existing, clusterClock.wallMs(), this.#retentionMs),
+      ({ databases }) => checkDatabases(this.#definitions, name, dropping(databases, 0, 0), options),
     );
-    return listDroppedNamespaces(name, definition).find(({ id }) => id === namespaceIdFor(name, definition.generation));
+    const id = namespaceIdFor(name, definition.generation);
+    const dropped = listDroppedNamespaces(name, definition).find((one) => one.id === id);
+    // The common time tells a restore which databases were dropped with their owner.
+    const nowMs = dropped?.droppedAtMs ?? clusterClock.wallMs();
+    await changeDatabases(this.#definitions, name, dropping(definition.databases, nowMs, this.#retentionMs), options);
+    return dropped;
   }
 
   /**
    * Deletes the data of a live or dropped namespace immediately, so that it cannot be restored. It is idempotent.
    * @throws NAMESPACE_CONFLICT if an earlier namespace of this name can still be restored, and so may be the one meant
    */
-  async purge(name: string, options: RequestOptions): Promise<void> {
-    await this.#change(name, options, (existing) => {
+  async purge(name: string, options: AdminOptions): Promise<void> {
+    await this.#purge(name, options, (existing) => {
       const dropped = listDroppedNamespaces(name, existing).flatMap(({ id, isFilling }) => (isFilling ? [] : id));
       const latest = namespaceIdFor(name, existing.generation);
       if (dropped.some((id) => id !== latest))
         throw ambiguousNameError(name, existing.isDropped ? undefined : latest, dropped);
-      return definitionAfterPurge(existing, existing.generation);
+      return existing.generation;
     });
   }
 
@@ -108,12 +125,28 @@ export class NamespaceDrops implements DropService {
    * Like `purge`, for the one namespace of this name that has this id.
    * @throws NAMESPACE_NOT_FOUND if no namespace of this name ever had the id
    */
-  async purgeById(name: string, id: string, options: RequestOptions): Promise<void> {
-    await this.#change(name, options, (existing) => {
+  async purgeById(name: string, id: string, options: AdminOptions): Promise<void> {
+    await this.#purge(name, options, (existing) => {
       const generation = generationOf(name, id);
       if (generation === undefined || generation > lastGenerationOf(existing)) throw unknownIdError(name);
-      return definitionAfterPurge(existing, generation);
+      return generation;
     });
+  }
+
+  /** The databases go first, because a retry could not find them once their owner is gone. */
+  async #purge(name: string, options: AdminOptions, choose: (existing: Definition) => number): Promise<void> {
+    let databases = NO_CHANGE;
+    await this.#change(
+      name,
+      options,
+      (existing) => definitionAfterPurge(existing, choose(existing)),
+      (existing) => {
+        databases = purging(existing, choose(existing));
+        return this.#changeDatabases(name, databases, options);
+      },
+    );
+    // A `SELECT` may have created one again meanwhile.
+    await changeDatabases(this.#definitions, name, databases, options);
   }
 
   /**
@@ -121,24 +154,32 @@ export class NamespaceDrops implements DropService {
    */
   async #change(
     name: string,
-    options: RequestOptions,
+    options: AdminOptions,
     change: (existing: Definition) => Definition,
+    prepare: (existing: Definition) => Promise<void>,
   ): Promise<Definition> {
     if (name === DEFAULT_NAMESPACE) throw cannotDropDefaultError();
     const notFound = () => namespaceNotFound(name, this.#context.catalog.restorable());
     // An invalid name is not looked up, because peers may reject the key of its definition.
     if (!isNamespaceName(name)) throw notFound();
-    return this.#definitions.change(name, options, (existing): Definition => {
+    const changeExisting = (existing: Definition | undefined): Definition => {
       if (!existing) throw notFound();
       return change(existing);
-    });
+    };
+    return this.#definitions.change(name, options, changeExisting, (existing) => existing && prepare(existing));
+  }
+
+  /** Changes no database unless the client may change all that are affected. */
+  async #changeDatabases(name: string, change: DatabaseChange, options: AdminOptions): Promise<void> {
+    await checkDatabases(this.#definitions, name, change, options);
+    await changeDatabases(this.#definitions, name, change, options);
   }
 
   /**
    * Restores the dropped namespace `id`, or the most recently dropped one with this name if `id` is omitted. It is idempotent.
    * @throws NAMESPACE_NOT_FOUND, NAMESPACE_CONFLICT
    */
-  restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace> {
+  restore(name: string, id: string | undefined, options: AdminOptions): Promise<Namespace> {
     return this.#restore(name, id, options, /* replacesLiveNamespace */ false);
   }
 
@@ -146,40 +187,70 @@ export class NamespaceDrops implements DropService {
    * Like `restore`, but if a live namespace has the name, it is dropped in the same step and can be restored later.
    * @throws NAMESPACE_NOT_FOUND
    */
-  replace(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace> {
+  replace(name: string, id: string | undefined, options: AdminOptions): Promise<Namespace> {
     return this.#restore(name, id, options, /* replacesLiveNamespace */ true);
   }
 
   async #restore(
     name: string,
     id: string | undefined,
-    options: RequestOptions,
+    options: AdminOptions,
     replacesLiveNamespace: boolean,
   ): Promise<Namespace> {
     if (!isNamespaceName(name)) throw notRestorableError(name);
-    const definition = await this.#definitions.change(name, options, (existing): Definition => {
-      const isWanted = ({ generation, isFilling }: HiddenNamespace) =>
-        id === undefined ? !isFilling : id === namespaceIdFor(name, generation);
-      const drop = existing?.kept?.findLast(isWanted);
-      if (existing && !existing.isDropped && isRetryOfRestore(name, existing, id)) return existing;
-      if (existing && !existing.isDropped && !replacesLiveNamespace)
-        throw nameTakenError(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
-      if (!existing || !drop) throw notRestorableError(name);
-      if (!existing.isDropped) ensureKeepsResidency(name, existing.residency, drop.residency);
-      // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
-      // `withEffectivePlacement` applies any move of the namespace, which only the layout records.
-      ensureWillHaveReplicas(
-        this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, drop)).placement,
-        this.#context,
-      );
-      const nowMs = this.#context.clusterClock.wallMs();
-      return definitionAfterRestore(
-        existing.isDropped ? existing : definitionAfterDrop(existing, nowMs, this.#retentionMs),
-        drop,
-        nowMs,
-      );
-    });
-    return this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
+    const { catalog, clusterClock } = this.#context;
+    let nowMs = 0;
+    let replacedDatabases = NO_CHANGE;
+    const choose = (existing: Definition | undefined) =>
+      this.#chooseRestored(name, id, existing, replacesLiveNamespace);
+    const definition = await this.#definitions.change(
+      name,
+      options,
+      (found): Definition => {
+        const { existing, drop } = choose(found);
+        if (!drop) return existing;
+        if (existing.isDropped) return definitionAfterRestore(existing, drop, nowMs);
+        const restored = definitionAfterRestore(definitionAfterDrop(existing, nowMs, this.#retentionMs), drop, nowMs);
+        if (!continues(existing, drop)) return restored;
+        return { ...restored, databases: existing.databases, databaseOf: existing.databaseOf };
+      },
+      // The databases go first, because a retry could not tell which to restore once their owner is live.
+      (found) => {
+        const { existing, drop } = choose(found);
+        nowMs = clusterClock.wallMs();
+        replacedDatabases = NO_CHANGE;
+        if (!drop || continues(existing, drop)) return undefined;
+        if (!existing.isDropped) replacedDatabases = dropping(existing.databases, nowMs, this.#retentionMs);
+        return this.#changeDatabases(name, restoring(drop, replacedDatabases, nowMs), options);
+      },
+    );
+    await changeDatabases(this.#definitions, name, replacedDatabases, options);
+    return catalog.withEffectivePlacement(namespaceFromDefinition(name, definition));
+  }
+
+  /** Checks a restore, and returns the hidden namespace that becomes live. There is none if the request is a retry. */
+  #chooseRestored(
+    name: string,
+    id: string | undefined,
+    existing: Definition | undefined,
+    replacesLiveNamespace: boolean,
+  ): { readonly existing: Definition; readonly drop?: HiddenNamespace } {
+    const isWanted = ({ generation, isFilling }: HiddenNamespace) =>
+      id === undefined ? !isFilling : id === namespaceIdFor(name, generation);
+    const drop = existing?.kept?.findLast(isWanted);
+    if (existing && !existing.isDropped && isRetryOfRestore(name, existing, id)) return { existing };
+    if (existing && !existing.isDropped && !replacesLiveNamespace)
+      throw nameTakenError(name, drop && namespaceIdFor(name, drop.generation), this.#retentionMs > 0);
+    if (!existing || !drop) throw notRestorableError(name);
+    if (!existing.isDropped) ensureKeepsResidency(name, existing.residency, drop.residency);
+    if (continues(existing, drop)) ensureDatabasesKeepResidency(name, existing, drop.residency);
+    // Check the placement, because the namespace's regions may have left the cluster since it was dropped.
+    // `withEffectivePlacement` applies any move of the namespace, which only the layout records.
+    ensureWillHaveReplicas(
+      this.#context.catalog.withEffectivePlacement(namespaceFromDefinition(name, drop)).placement,
+      this.#context,
+    );
+    return { existing, drop };
   }
 
   /** The names of the dropped namespaces whose retention this node should end. The stores then delete their data. */
@@ -207,6 +278,15 @@ export class NamespaceDrops implements DropService {
       (existing) => existing && withoutExpiredDrops(existing, this.#context.clusterClock.wallMs()),
     );
   }
+}
+
+/**
+ * Whether the hidden namespace is another state of the live one, and so takes over its links to Redis databases: it
+ * comes from a backup, or such a restore has replaced it.
+ */
+function continues(live: Definition, hidden: HiddenNamespace): boolean {
+  const isSameOwner = live.databases !== undefined && hidden.databases?.ownerId === live.databases.ownerId;
+  return !live.isDropped && (hidden.isFilling === true || isSameOwner);
 }
 
 /**

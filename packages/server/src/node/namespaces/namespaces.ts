@@ -1,6 +1,7 @@
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
-import { namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
+import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_DEFINITION_NAME } from '@meridian/core/cluster/definitions/access-definition';
+import { namespaceOfDatabase, parseDatabaseName, withDatabase } from '@meridian/core/cluster/definitions/databases';
 import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { withSettings, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {
@@ -16,28 +17,48 @@ import { ALL_SETTINGS, checkSettings } from '@meridian/core/cluster/placement/na
 import { isPlacedWithin, isSameResidency, type Residency } from '@meridian/core/cluster/placement/residency';
 import type { BackupSchedule } from '../../ports/backup-target.ts';
 import { yieldToOthers } from '../runtime/timing.ts';
-import type { NamespaceChange, NamespaceService, NonAtomicCount } from '../service/namespaces.ts';
+import type {
+  AdminOptions,
+  NamespaceChange,
+  NamespaceRequest,
+  NamespaceService,
+  NonAtomicCount,
+} from '../service/namespaces.ts';
 import type { RequestOptions } from '../service/request.ts';
 import { NotAtomic } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
+import { linkedDatabases, linkedOwner, notDatabaseError, ownerNameOf } from './database-links.ts';
+import {
+  changeFollowingOwner,
+  databaseNumberOf,
+  ensureWithinOwner,
+  nestedDatabaseError,
+  settingsOfDatabase,
+} from './database-settings.ts';
 import type { DefaultNamespace } from './default-namespace.ts';
 import type { DefinitionRegisters } from './definition-registers.ts';
 import { invalidNameError, isNamespaceName, namespaceExistsError, namespaceNotFound } from './namespace-errors.ts';
 import { ensureLocalReadRegionsExist, ensureValidPlacement, ensureWillHaveReplicas } from './placement-checks.ts';
 import { ensurePlacedWithin, ensureResidencyRegionsExist, ensureWillBeBackedUp } from './residency-checks.ts';
 
-type Dependencies = Pick<NodeContext, 'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement'>;
+type Dependencies = Pick<
+  NodeContext,
+  'catalog' | 'clock' | 'clusterClock' | 'log' | 'losses' | 'placement' | 'upgrade'
+>;
 
 /** How many definition reads a node starts per turn of the event loop. This many take a few milliseconds. */
 const READS_PER_TURN = 64;
 
 /** `mayMove` is awaited after each read of the layout, and throws to reject the move. */
-export type MoveNamespace = (
-  namespace: Namespace,
+export type MoveNamespaces = (
+  namespaces: readonly Namespace[],
   placement: Placement,
   options: RequestOptions,
   mayMove: () => Promise<void>,
 ) => Promise<void>;
+
+/** A change with the fields of a definition that record a link. */
+type LinkedChange = NamespaceChange & Pick<Namespace, 'databaseOf'>;
 
 /**
  * Finds, creates and changes namespaces. (`NamespaceDrops` drops and restores them.)
@@ -50,19 +71,19 @@ export class Namespaces implements NamespaceService {
   readonly #context: Dependencies;
   readonly #definitions: DefinitionRegisters;
   readonly #defaultNamespace: DefaultNamespace;
-  readonly #move: MoveNamespace;
+  readonly #move: MoveNamespaces;
   readonly #backupSchedules: readonly BackupSchedule[];
   /** The running lookups of `learnNamespaceOfKey`, by namespace name. Concurrent requests share one lookup. */
   readonly #runningLookups = new Map<string, Promise<void>>();
   /** How often each command has run non-atomically, by namespace and command. See `permitNonAtomic`. */
   readonly #nonAtomic = new Map<string, NonAtomicCount>();
 
-  /** `move` moves the keys of a namespace to the replicas of another placement. */
+  /** `move` moves the keys of namespaces to the replicas of another placement. */
   constructor(
     context: Dependencies,
     definitions: DefinitionRegisters,
     defaultNamespace: DefaultNamespace,
-    move: MoveNamespace,
+    move: MoveNamespaces,
     backupSchedules: readonly BackupSchedule[] = [],
   ) {
     this.#context = context;
@@ -181,9 +202,87 @@ export class Namespaces implements NamespaceService {
     return lookup;
   }
 
-  async create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace> {
+  ownerOf(name: string): string | null | undefined {
+    return ownerNameOf(this.#context.catalog, name);
+  }
+
+  /** The previous release links no database. So until the upgrade is finished, the name is enough. */
+  isDatabase(name: string): boolean {
+    const { catalog, upgrade } = this.#context;
+    const owner = this.ownerOf(name);
+    return owner === undefined ? catalog.get(name) !== undefined && !upgrade.status().isFinished : owner !== null;
+  }
+
+  checkDatabase(name: string): void {
+    if (!this.isDatabase(name)) throw notDatabaseError(this.#context.catalog, name);
+  }
+
+  async findDatabase(name: string, options: RequestOptions): Promise<void> {
+    if (!this.isDatabase(name)) await this.#refreshWithOwner(name, options);
+    this.checkDatabase(name);
+  }
+
+  async createDatabase(name: string, options: RequestOptions): Promise<void> {
+    const { catalog } = this.#context;
+    const databaseOf = parseDatabaseName(name)?.owner;
+    const owner = await this.find(databaseOf ?? name, options);
+    // A dropped namespace could no longer be restored under its name. A database of a former owner is no obstacle,
+    // because this owner and its databases would have to go first anyway.
+    const isNameReserved = catalog
+      .retainedNamespaces()
+      .some((one) => one.name === name && (!one.databaseOf || one.databaseOf === owner.databases?.ownerId));
+    if (!isNameReserved)
+      await this.create(name, { databaseOf }, options).catch((error: unknown) => {
+        if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;
+      });
+    // A concurrent change of the owner has either seen this database, or is seen here.
+    await this.#refreshWithOwner(name, options);
+    this.checkDatabase(name);
+  }
+
+  async #refreshWithOwner(name: string, options: RequestOptions): Promise<void> {
+    if (!isNamespaceName(name)) throw namespaceNotFound(name, []);
+    const names = [name, parseDatabaseName(name)?.owner ?? []].flat();
+    await Promise.all(names.map((one) => this.#definitions.refresh(one, options)));
+  }
+
+  /** Resolves the `databaseOf` of a request, and lists the database in its owner's definition. */
+  async #withLink(name: string, request: NamespaceRequest, options: AdminOptions): Promise<LinkedChange> {
+    const { catalog } = this.#context;
+    const { databaseOf: ownerName, ...change } = request;
+    if (!ownerName) {
+      if (!parseDatabaseName(name) || (ownerName === undefined && change.residency === undefined)) return change;
+      await this.#refreshWithOwner(name, options);
+      const existing = catalog.get(name);
+      const owner = existing && linkedOwner(catalog, existing);
+      if (owner && ownerName === null) options.checkAdmin?.(owner.name);
+      else if (owner) ensureWithinOwner(name, change.residency, owner);
+      return { ...change, databaseOf: ownerName === null ? null : undefined };
+    }
+    const number = databaseNumberOf(name, ownerName);
+    options.checkAdmin?.(ownerName);
+    if (ownerName === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
+    await this.#definitions.refresh(name, options);
+    const definition = await this.#definitions.change(ownerName, options, (found) => {
+      const former = found ?? (ownerName === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
+      if (!former || former.isDropped) throw namespaceNotFound(ownerName, catalog.restorable());
+      if (linkedOwner(catalog, namespaceFromDefinition(ownerName, former))) throw nestedDatabaseError(ownerName);
+      return withDatabase(ownerName, former, number);
+    });
+    if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
+    const owner = catalog.withEffectivePlacement(namespaceFromDefinition(ownerName, definition));
+    const existing = catalog.get(name);
+    if (existing && linkedDatabases(catalog, existing).length > 0) throw nestedDatabaseError(name);
+    const settings = settingsOfDatabase(existing, owner, change);
+    if (settings.residency !== undefined) ensureWithinOwner(name, settings.residency, owner);
     this.#check(name, settings);
+    return { ...settings, databaseOf: owner.databases?.ownerId };
+  }
+
+  async create(name: string, request: NamespaceRequest, options: AdminOptions): Promise<Namespace> {
+    this.#check(name, request);
     if (name === DEFAULT_NAMESPACE) throw namespaceExistsError(name);
+    const settings = await this.#withLink(name, request, options);
     const definition = await this.#definitions.change(name, options, (found) => {
       if (found && !found.isDropped) throw namespaceExistsError(name);
       return this.#newDefinition(name, found, settings);
@@ -194,19 +293,35 @@ export class Namespaces implements NamespaceService {
   /** Creates the namespace, or changes its settings if it exists. */
   async put(
     name: string,
-    change: NamespaceChange,
-    options: RequestOptions,
+    request: NamespaceRequest,
+    options: AdminOptions,
   ): Promise<{ namespace: Namespace; isNew: boolean }> {
-    const { catalog } = this.#context;
-    this.#check(name, change);
+    this.#check(name, request);
     // The cluster must agree on the initial definition of `default` before that definition can be changed.
     if (name === DEFAULT_NAMESPACE) await this.#defaultNamespace.settle(options);
-    if (change.placement !== undefined || change.residency) await this.#movePlacement(name, change, options);
+    const change = await this.#withLink(name, request, options);
+    const isPlacing = change.placement !== undefined || change.residency !== undefined;
+    if (isPlacing) await this.#place(name, change, options);
+    const result = await this.#apply(name, change, options);
+    // A database may have been created meanwhile, with the former settings.
+    if (isPlacing && result.namespace.databases) await this.#place(name, change, options);
+    return result;
+  }
+
+  /** Writes the change to the definition. With an `id`, it changes only that namespace, and creates none. */
+  async #apply(
+    name: string,
+    change: LinkedChange,
+    options: RequestOptions,
+    id?: NamespaceId,
+  ): Promise<{ namespace: Namespace; isNew: boolean }> {
+    const { catalog } = this.#context;
     let isNew = false;
     let formerResidency: Residency;
     const definition = await this.#definitions.change(name, options, (found) => {
       const former = found ?? (name === DEFAULT_NAMESPACE ? DEFAULT_DEFINITION : undefined);
       isNew = !former || former.isDropped;
+      if (id && catalog.get(name)?.id !== id) throw concurrentChangeError(name);
       if (!former || former.isDropped) return this.#newDefinition(name, former, change);
       const namespace = catalog.withEffectivePlacement(namespaceFromDefinition(name, former));
       rejectConflictingChange(namespace, change);
@@ -219,8 +334,8 @@ export class Namespaces implements NamespaceService {
     return { namespace: catalog.withEffectivePlacement(namespace), isNew };
   }
 
-  #withSettings(former: Definition, change: NamespaceChange): Definition {
-    const definition = withSettings(former, change);
+  #withSettings(former: Definition, change: LinkedChange): Definition {
+    const definition = withDatabaseOf(withSettings(former, change), change);
     if (isSameResidency(former.residency, definition.residency)) return definition;
     return { ...definition, residencyChangedAtMs: Math.floor(this.#context.clusterClock.wallMs()) };
   }
@@ -260,7 +375,7 @@ export class Namespaces implements NamespaceService {
   }
 
   /** The definition of a new namespace. `dropped` is the definition of the last namespace with this name. */
-  #newDefinition(name: string, dropped: Definition | undefined, settings: NamespaceChange): Definition {
+  #newDefinition(name: string, dropped: Definition | undefined, settings: LinkedChange): Definition {
     const definition = withSettings(dropped, {
       ...settings,
       // A stored definition without `partitionBy` means `key`. A new namespace defaults to `tag` (Redis hash tags).
@@ -270,7 +385,7 @@ export class Namespaces implements NamespaceService {
     ensurePlacedWithin(name, definition.placement, definition.residency);
     ensureWillBeBackedUp(name, definition.residency, this.#backupSchedules);
     ensureWillHaveReplicas(definition.placement, this.#context);
-    return this.#withVersionBase(definition, dropped);
+    return this.#withVersionBase(withDatabaseOf(definition, settings), dropped);
   }
 
   /**
@@ -297,30 +412,56 @@ export class Namespaces implements NamespaceService {
   }
 
   /**
-   * Starts to move the namespace if it exists and the request gives it another placement. This runs before the
-   * other settings are changed, so that the request has no effect if the move is rejected.
+   * Starts to move an existing namespace and its databases to the placement in the change, and gives the databases its
+   * residency. This runs before the other settings are changed, so that the request has no effect if it is rejected.
    */
-  async #movePlacement(name: string, change: NamespaceChange, options: RequestOptions): Promise<void> {
+  async #place(name: string, change: NamespaceChange, options: AdminOptions): Promise<void> {
     const { catalog } = this.#context;
     const { placement } = change;
+    const refresh = async (): Promise<void> => {
+      await this.#definitions.refresh(name, options);
+      const numbers = catalog.get(name)?.databases?.numbers ?? [];
+      await Promise.all(numbers.map((number) => this.#definitions.refresh(namespaceOfDatabase(name, number), options)));
+    };
     // Another node may have moved the namespace while this node was disconnected, so ask a quorum.
-    await this.#definitions.refresh(name, options);
+    await refresh();
     // Moves are recorded in the layout. At epoch 0, this node knows of no move or other online layout change.
     if (catalog.layout.epoch > 0) await this.#definitions.refresh(LAYOUT_DEFINITION_NAME, options);
     const namespace = catalog.get(name);
-    if (!namespace || placement === undefined || isSamePlacement(namespace.placement, placement)) return;
-    rejectFixedSettings(namespace, change);
-    this.#checkResidencyChange(namespace, change);
-    await this.#move(namespace, placement, options, async () => {
-      await this.#definitions.refresh(name, options);
-      this.#checkResidencyChange(catalog.get(name) ?? namespace, change);
-    });
+    if (!namespace) return;
+    const moves = (one: Namespace): boolean => placement !== undefined && !isSamePlacement(one.placement, placement);
+    const check = (): readonly { readonly database: Namespace; readonly residency: Residency }[] => {
+      const owner = catalog.get(name) ?? namespace;
+      rejectFixedSettings(owner, change);
+      // Throws for a setting that the mode does not support.
+      withSettings({ ...DEFAULT_DEFINITION, mode: owner.mode }, change);
+      this.#checkResidencyChange(owner, change);
+      return linkedDatabases(catalog, owner).map((database) => {
+        const followed = changeFollowingOwner(database, owner, change);
+        if (moves(database) || followed.residency !== undefined) options.checkAdmin?.(database.name);
+        this.#checkResidencyChange(database, followed);
+        return { database, residency: followed.residency };
+      });
+    };
+    const followers = check();
+    const moving = [namespace, ...followers.map(({ database }) => database)].filter(moves);
+    if (placement !== undefined && moving.length > 0)
+      await this.#move(moving, placement, options, async () => {
+        await refresh();
+        check();
+      });
+    for (const { database, residency } of followers)
+      if (residency !== undefined) await this.#apply(database.name, { residency }, options, database.id);
   }
+}
+
+function withDatabaseOf(definition: Definition, { databaseOf }: LinkedChange): Definition {
+  return databaseOf === undefined ? definition : { ...definition, databaseOf };
 }
 
 /**
  * Rejects a change of a setting that is fixed at creation, such as the mode. Also rejects a placement that still
- * differs after `#movePlacement`, which only a concurrent request can cause.
+ * differs after `#place`, which only a concurrent request can cause.
  */
 function rejectConflictingChange(namespace: Namespace, change: NamespaceChange): void {
   const { placement } = change;

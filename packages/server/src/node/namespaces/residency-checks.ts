@@ -1,6 +1,7 @@
 // Rejects the changes of namespaces that would break a residency.
 
 import { MeridianError } from '@meridian/core/base/errors';
+import type { Definition } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Placement } from '@meridian/core/cluster/placement/layout';
 import {
   isBackedUpIn,
@@ -68,5 +69,15 @@ export function ensureKeepsResidency(name: string, live: Residency, replacement:
     name,
     live,
     `a namespace whose residency is ${residencyText(replacement)} cannot replace it. Change the residency of the live namespace first.`,
+  );
+}
+
+/** @throws OUTSIDE_RESIDENCY if the replacement would take over Redis databases that lack its narrower residency */
+export function ensureDatabasesKeepResidency(name: string, live: Definition, replacement: Residency): void {
+  if (!live.databases || isWithin(live.residency, replacement)) return;
+  throw residencyError(
+    name,
+    live.residency,
+    `its Redis databases may be outside ${residencyText(replacement)}. Change the residency of the live namespace first.`,
   );
 }

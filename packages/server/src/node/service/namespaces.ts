@@ -1,19 +1,36 @@
 // The service interfaces for creating, changing, dropping and restoring namespaces, and for reading a key's ledger.
 
+import { MeridianError } from '@meridian/core/base/errors';
+import { parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import type { KeyWriteResult, ReturnedValue } from './key-values.ts';
 import {
   onlyVisibleNamespaces,
+  type PermissionRule,
   type PermissionRules,
   requiresNamespaceAdmin,
+  requiresNoPermission,
   requiresOnCluster,
   requiresOnKey,
 } from './permissions.ts';
 import type { Caller, RequestOptions } from './request.ts';
 
 export type { NamespaceChange };
+
+export interface NamespaceRequest extends NamespaceChange {
+  /** Makes the namespace a numbered Redis database of this one. `null` declares that it is no database. */
+  readonly databaseOf?: string | null | undefined;
+}
+
+/** The options of a call that may also change the numbered Redis databases of a namespace, or their owner. */
+export interface AdminOptions extends RequestOptions {
+  /** Throws unless the client may administer that other namespace. */
+  readonly checkAdmin?: (namespace: string) => void;
+  /** Called for each database that was dropped, purged or restored with its owner. */
+  readonly onDatabase?: (name: string) => void;
+}
 
 export interface NamespaceService {
   all(): readonly Namespace[];
@@ -26,13 +43,22 @@ export interface NamespaceService {
    * Creates a namespace. Of several calls for one name, in any regions, only one succeeds. The name of a dropped namespace can be reused.
    * @throws CONDITION_FAILED if the namespace exists, even if an earlier attempt of this call created it
    */
-  create(name: string, settings: NamespaceChange, options: RequestOptions): Promise<Namespace>;
-  /** Creates a namespace, or changes its settings. */
-  put(
-    name: string,
-    change: NamespaceChange,
-    options: RequestOptions,
-  ): Promise<{ namespace: Namespace; isNew: boolean }>;
+  create(name: string, settings: NamespaceRequest, options: AdminOptions): Promise<Namespace>;
+  /** Creates a namespace, or changes its settings. Its Redis databases follow a placement or residency. */
+  put(name: string, change: NamespaceRequest, options: AdminOptions): Promise<{ namespace: Namespace; isNew: boolean }>;
+  /**
+   * The namespace of which this one is a numbered Redis database. `null` if it is declared to be no database, and
+   * `undefined` if it is not adopted.
+   */
+  ownerOf(name: string): string | null | undefined;
+  /** Whether, by this node's catalog, Redis clients may use the namespace as the database that its name suggests. */
+  isDatabase(name: string): boolean;
+  /** @throws NAMESPACE_NOT_FOUND or NAMESPACE_CONFLICT unless `isDatabase` */
+  checkDatabase(name: string, caller: Caller): void;
+  /** Like `checkDatabase`, but asks a quorum before it fails. */
+  findDatabase(name: string, options: RequestOptions): Promise<void>;
+  /** Like `findDatabase`, but first creates a missing database with the settings of its owner. */
+  createDatabase(name: string, options: RequestOptions): Promise<void>;
   /**
    * Asks whether a multi-key Redis command that cannot run atomically may run in several steps instead. If so, the
    * command is added to the counts that `nonAtomic` returns. `obstacle` is the error that says why it cannot be atomic.
@@ -58,43 +84,76 @@ export interface NonAtomicCount {
   readonly count: number;
 }
 
+const requiresAnyPermission: PermissionRule = {
+  check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller),
+};
+
+/** Like `requiresNamespaceAdmin`, and requires the same for each other namespace that the call changes. */
+const requiresAdminOfEach = (auditAction: string): PermissionRule => ({
+  ...requiresNamespaceAdmin(auditAction),
+  guardArguments(guard, caller, ...given: unknown[]) {
+    const checkAdmin = (namespace: string): void => {
+      try {
+        guard.check({ verb: 'admin', namespace }, caller);
+      } catch (error) {
+        if (!(error instanceof MeridianError)) throw error;
+        throw new MeridianError(error.code, `This also changes "${namespace}". ${error.message}`, error.figures);
+      }
+    };
+    return given.with(-1, { ...caller, checkAdmin });
+  },
+});
+
 /**
  * The permission that each call requires. Here and below, the argument of `requiresNamespaceAdmin` names the call in
  * the audit log. `onlyVisibleNamespaces` requires nothing, but omits the namespaces that the client may not see.
  */
 export const NAMESPACE_PERMISSIONS: PermissionRules<NamespaceService> = {
   all: onlyVisibleNamespaces,
-  find: { check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller) },
-  create: requiresNamespaceAdmin('set namespace'),
-  put: requiresNamespaceAdmin('set namespace'),
-  permitNonAtomic: { check: (guard, caller, name: string) => guard.checkAnyPermissionIn(name, caller) },
+  find: requiresAnyPermission,
+  create: requiresAdminOfEach('set namespace'),
+  put: requiresAdminOfEach('set namespace'),
+  // Front ends use these two answers only for namespaces that the client may see.
+  ownerOf: requiresNoPermission,
+  isDatabase: requiresNoPermission,
+  checkDatabase: requiresAnyPermission,
+  findDatabase: requiresAnyPermission,
+  createDatabase: {
+    ...requiresNamespaceAdmin('set namespace'),
+    check(guard, caller, namespace: string) {
+      guard.checkAnyPermissionIn(parseDatabaseName(namespace)?.owner ?? namespace, caller);
+      guard.check({ verb: 'admin', namespace }, caller);
+    },
+  },
+  permitNonAtomic: requiresAnyPermission,
   nonAtomic: requiresOnCluster('monitor'),
 };
 
+/** The numbered Redis databases of a namespace are dropped, purged and restored with it. */
 export interface DropService {
   restorable(): readonly DroppedNamespace[];
   /**
    * Drops a namespace. Returns the dropped namespace and until when it can be restored, or `undefined`
    * if its data is deleted immediately.
    */
-  drop(name: string, options: RequestOptions): Promise<DroppedNamespace | undefined>;
+  drop(name: string, options: AdminOptions): Promise<DroppedNamespace | undefined>;
   /** Deletes a namespace's data immediately, so that it cannot be restored. Rejects a name that may mean several. */
-  purge(name: string, options: RequestOptions): Promise<void>;
+  purge(name: string, options: AdminOptions): Promise<void>;
   /** Like `purge`, for one of the namespaces that have had this name. */
-  purgeById(name: string, id: string, options: RequestOptions): Promise<void>;
+  purgeById(name: string, id: string, options: AdminOptions): Promise<void>;
   /** Restores a dropped namespace. If several had this name, `id` selects one. The default is the last one dropped. */
-  restore(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
+  restore(name: string, id: string | undefined, options: AdminOptions): Promise<Namespace>;
   /** Like `restore`, but replaces the live namespace of that name, if there is one. The replaced namespace can itself be restored later. */
-  replace(name: string, id: string | undefined, options: RequestOptions): Promise<Namespace>;
+  replace(name: string, id: string | undefined, options: AdminOptions): Promise<Namespace>;
 }
 
 export const DROP_PERMISSIONS: PermissionRules<DropService> = {
   restorable: onlyVisibleNamespaces,
-  drop: requiresNamespaceAdmin('drop namespace'),
-  purge: requiresNamespaceAdmin('purge namespace'),
-  purgeById: requiresNamespaceAdmin('purge namespace'),
-  restore: requiresNamespaceAdmin('restore namespace'),
-  replace: requiresNamespaceAdmin('replace namespace'),
+  drop: requiresAdminOfEach('drop namespace'),
+  purge: requiresAdminOfEach('purge namespace'),
+  purgeById: requiresAdminOfEach('purge namespace'),
+  restore: requiresAdminOfEach('restore namespace'),
+  replace: requiresAdminOfEach('replace namespace'),
 };
 
 /** Gives access to the *ledger* of a key in a last-writer-wins namespace: the values that lost against a concurrent write. */

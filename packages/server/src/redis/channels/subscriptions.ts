@@ -1,4 +1,5 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
+import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
 import {
   type ChannelSink,
   type Delivery,
@@ -7,7 +8,7 @@ import {
   type Topic,
 } from '../../node/service/channels.ts';
 import { permissionsToWatch } from '../../node/service/watch.ts';
-import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
+import type { Client } from '../client.ts';
 import { compileNameMatcher } from '../commands/glob.ts';
 import { hasCode, RedisError, rejection, unsupported } from '../protocol/replies.ts';
 import { detachedCopy } from '../protocol/values.ts';
@@ -116,12 +117,12 @@ class Subscriptions implements ChannelSink {
       );
     if (existingEvents) return existingEvents.add(topic);
     const events = new KeyEventPublisher(this, database, () => this.#keyEvents.delete(id));
-    return events
-      .open(this.#client.keyspace().service, namespaceOfDatabase(user, database), scope, options)
-      .then(() => {
-        this.#keyEvents.set(id, events);
-        return events.add(topic);
-      });
+    const [{ service }, namespace] = [this.#client.keyspace(), namespaceOfDatabase(user, database)];
+    if (database > 0) service.namespaces.checkDatabase(namespace, options);
+    return events.open(service, namespace, scope, options).then(() => {
+      this.#keyEvents.set(id, events);
+      return events.add(topic);
+    });
   }
 
   /** If `names` is empty, ends all subscriptions of this kind. */

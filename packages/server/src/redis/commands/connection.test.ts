@@ -73,12 +73,12 @@ it.each([
   const { namespace } = await service.namespaces.put('shop', settings, optionsOf());
   expect(await connect().pipeline('AUTH shop any', 'SELECT 1')).toEqual(['+OK', '+OK']);
   const database = await service.namespaces.find('shop-1', optionsOf());
-  expect(database).toEqual({ ...namespace, id: database.id, name: 'shop-1' });
+  expect(database).toEqual({ ...namespace, id: database.id, name: 'shop-1', databaseOf: 'shop.1' });
 });
 
 it('neither changes a database that exists, nor makes one in place of a dropped one', async () => {
   const { connect, service } = await openResp();
-  await service.namespaces.put('default-1', { defaultTtlSeconds: 60 }, optionsOf());
+  await service.namespaces.put('default-1', { defaultTtlSeconds: 60, databaseOf: 'default' }, optionsOf());
   expect(await connect().send('SELECT 1')).toBe('+OK');
   await service.drops.drop('default-1', optionsOf());
   expect(await connect().send('SELECT 1')).toMatch(/^-NAMESPACE_NOT_FOUND/);

@@ -2,9 +2,9 @@
 // as in Redis: -2 means at least two words. Work wrapped in `exclusiveWork` runs while no other command of its
 // connection does.
 
+import { DATABASE_COUNT } from '@meridian/core/cluster/definitions/databases';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
-import { changeCopyingSettings } from '@meridian/core/cluster/placement/namespace-settings';
-import { type Client, DATABASE_COUNT } from '../client.ts';
+import type { Client } from '../client.ts';
 import { exclusiveWork, fixedReplyWork } from '../execution/work.ts';
 import { hasCode, OK, RedisError, type Reply, rejection, StatusReply } from '../protocol/replies.ts';
 import { detachedCopy } from '../protocol/values.ts';
@@ -142,27 +142,19 @@ function* hello([version, ...options]: readonly string[], client: Client) {
   });
 }
 
-/**
- * Creates the selected database's namespace if it is missing: `shop-3` for database 3 of the user `shop`. It gets the
- * settings of the namespace `shop`, so that its data stays in the same regions.
- */
+/** Checks the selected database, and creates it if it is missing. */
 async function ensureDatabase(client: Client): Promise<Reply> {
-  const space = client.keyspace();
-  const { service, name, options } = space;
+  const { namespaces } = client.keyspace().service;
   try {
-    await space.namespace();
-    return OK;
+    await namespaces.findDatabase(client.namespace, client.options);
   } catch (thrown) {
-    // Do not create a namespace with the name of a dropped one, because that one could then no longer be restored.
-    if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND') || service.drops.restorable().some((dropped) => dropped.name === name))
-      throw thrown;
+    if (!hasCode(thrown, 'NAMESPACE_NOT_FOUND')) throw thrown;
     try {
-      const userNamespace = await service.namespaces.find(client.user, options);
-      await service.namespaces.put(name, changeCopyingSettings(userNamespace), options);
-      return OK;
+      await namespaces.createDatabase(client.namespace, client.options);
     } catch (rejection) {
       // A client that may not create the namespace gets the original error: that it does not exist.
       throw hasCode(rejection, 'FORBIDDEN', 'UNAUTHENTICATED') ? thrown : rejection;
     }
   }
+  return OK;
 }

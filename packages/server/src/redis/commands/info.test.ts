@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { RespReply } from '../../../../../test/support/redis/resp-client.ts';
 import { sha256 } from '../../adapters/system/sha256.ts';
+import { optionsOf } from '../../node/cluster.testing.ts';
 import { openResp } from '../resp.testing.ts';
 
 const fieldsOf = (reply: RespReply | undefined): Readonly<Record<string, string>> =>
@@ -39,6 +40,7 @@ it.each([
     ['neighbour', [{ verbs: ['list', 'read'], namespace: 'default', prefix: 'mine/' }] as const],
   ]);
   const { connect, service, logged } = await openResp({ rules: { mode: 'enforce', tokens, roles, anonymous: [] } });
+  await service.namespaces.createDatabase('default-1', optionsOf());
   service.status.usage = (names) => ({
     namespaces: names.slice(0, 2).map((name) => ({ name, keys: 2, expiring: 1 })),
     mayMonitor: true,

@@ -1,6 +1,7 @@
 import { totalmem } from 'node:os';
+import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
 import type { StoreUsage } from '../../node/service/status.ts';
-import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
+import type { Client } from '../client.ts';
 
 /** The Redis version that Meridian reports. Clients use it to decide which commands to send. Valkey reports the same version. */
 export const REDIS_VERSION = '7.2.4';
@@ -62,7 +63,10 @@ const SECTIONS: Readonly<Record<string, (client: Client, usage: StoreUsage) => F
  */
 export function formatInfoReply(wanted: readonly string[], client: Client): string {
   const { service, options } = client.keyspace();
-  const usage = service.status.usage(databaseNamespaces(client), options);
+  const usage = service.status.usage(
+    databaseNamespaces(client).filter((name) => name === client.user || service.namespaces.isDatabase(name)),
+    options,
+  );
   const names = new Set(wanted.map((name) => name.toLowerCase()));
   const isAll = names.size === 0 || EVERY_SECTION.some((name) => names.has(name));
   return Object.entries(SECTIONS)

@@ -3,8 +3,9 @@
 // does.
 
 import { randomInt } from 'node:crypto';
+import { adoptionCommand, parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
 import type { ListItem } from '../../node/service/key-values.ts';
-import { type Client, DATABASE_COUNT, namespaceOfDatabase } from '../client.ts';
+import type { Client } from '../client.ts';
 import { ReplySizeTracker } from '../execution/gathering.ts';
 import { exclusiveWork } from '../execution/work.ts';
 import type { Keyspace } from '../keyspace.ts';
@@ -179,14 +180,20 @@ async function yieldAndRecheckClient(client: Client): Promise<Keyspace> {
   return client.keyspace();
 }
 
-/** The namespaces that `SELECT` can reach. For the user `shop`, database 0 is `shop`, and database 3 is `shop-3`. */
+/**
+ * The user's namespace, and those of its databases that the client may see.
+ * @throws RedisError if it is unknown whether a namespace is one of them
+ */
 function existingDatabaseNamespaces(client: Client): readonly string[] {
-  const existingNamespaces = client
-    .keyspace()
-    .service.namespaces.all()
-    .map(({ name }) => name);
-  const all = Array.from({ length: DATABASE_COUNT }, (_none, database) => namespaceOfDatabase(client.user, database));
-  return all.filter((name) => name === client.user || existingNamespaces.includes(name));
+  const { namespaces } = client.keyspace().service;
+  const numbered = namespaces.all().flatMap(({ name }) => (parseDatabaseName(name)?.owner === client.user ? name : []));
+  const unadopted = numbered.find((name) => namespaces.ownerOf(name) === undefined);
+  if (unadopted !== undefined)
+    throw rejection(
+      'NAMESPACE_CONFLICT',
+      `Nothing was deleted, because the namespace "${unadopted}" is not adopted as a Redis database. If it is one, run "${adoptionCommand(unadopted)}". Otherwise run "meridian namespace create ${unadopted} --update --no-database-of".`,
+    );
+  return [client.user, ...numbered.filter((name) => namespaces.ownerOf(name) === client.user)];
 }
 
 /** Even with `ASYNC`, the reply is sent only after the keys are deleted. */
@@ -210,6 +217,7 @@ async function deleteAll(client: Client, namespace: string): Promise<void> {
   let cursor: string | undefined;
   do {
     const { service, options } = await yieldAndRecheckClient(client);
+    if (namespace !== client.user) service.namespaces.checkDatabase(namespace, options);
     const page = await service.listing.deletePage(namespace, { prefix: '', cursor, limit: PAGE_KEYS }, options);
     if (page.failure !== undefined) throw page.failure;
     cursor = page.cursor;

@@ -2,8 +2,8 @@
 // Redis: -1 means at least one word.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
+import { DATABASE_COUNT } from '@meridian/core/cluster/definitions/databases';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
-import { DATABASE_COUNT } from '../client.ts';
 import { fixedReplyWork } from '../execution/work.ts';
 import { OK, type Reply, StatusReply } from '../protocol/replies.ts';
 import { type Command, type Commands, keylessCommand, wrongArity } from './command.ts';

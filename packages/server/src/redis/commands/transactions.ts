@@ -78,7 +78,7 @@ export function transactionCommands(
         if (client.transaction) return fixedReplyWork(new RedisError('ERR WATCH inside MULTI is not allowed'));
         // Count the `WATCH` as unconfirmed before an invalid key or a rate limit can reject it. `EXEC` then fails,
         // instead of running as if the keys were not watched.
-        client.watched ??= { namespace: client.keyspace().name, versions: new Map(), unconfirmedWatchCount: 0 };
+        client.watched ??= { namespace: client.namespace, versions: new Map(), unconfirmedWatchCount: 0 };
         client.watched.unconfirmedWatchCount += 1;
         return WATCH.plan(args, client);
       },

@@ -70,6 +70,8 @@ export interface RestoreCluster {
   ): Promise<RestoreCounts>;
   /** Makes a prepared namespace the live namespace of this name. Any previous live namespace is dropped in the same step. */
   swapInNamespace(name: string, id: string): Promise<void>;
+  /** Makes a live namespace a numbered Redis database of `owner`, or declares with `null` that it is none. */
+  setDatabaseOf(name: string, owner: string | null): Promise<void>;
   droppedNamespaces(): Promise<readonly Pick<DroppedNamespace, 'name' | 'id' | 'droppedAt' | 'restorableUntil'>[]>;
   /** The names of all roles. `undefined` if the cluster has no access control. */
   roleNames(): Promise<readonly string[] | undefined>;

@@ -50,6 +50,7 @@ class Scene {
       return { written: records.length, kept: 0, expired: 0 };
     },
     swapInNamespace: async (name, id) => this.#change(`swap ${name} for ${id}`),
+    setDatabaseOf: async (name, owner) => this.#change(`link ${name} to ${owner}`),
     droppedNamespaces: async () => [
       dropped('default.0'),
       dropped('other.1'),

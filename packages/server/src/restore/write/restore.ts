@@ -1,4 +1,5 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/api/types';
+import { isLinked, parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
 import { withRetries } from '../../bulk/retry-policy.ts';
 import type { DataLossCaveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
 import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';
@@ -21,6 +22,7 @@ import { sendKeys } from './send-keys.ts';
  * 5. **Prepare** the hidden namespace, with the settings from the backup.
  * 6. **Fill** it in chunks. A node stores each chunk durably, as new writes (`node/admin/restore.ts`).
  * 7. **Swap** it in. The previous live namespace is dropped, but retained for a while, so the drop can be undone.
+ * A full restore then links the numbered Redis databases to their owners. Any other restore keeps the live links.
  * Roles and tokens come last, so that clients find their data. After a full restore, the cluster resumes its backups.
  *
  * A restore of only some keys writes directly into the live namespace. It skips stages 5 and 7, and if it fails, the
@@ -84,6 +86,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     for (const caveat of plan.rows.caveats)
       if (caveat.namespace === planned.from.name) await context.observer.warn(caveatAfterRestore(caveat));
   }
+  if (wanted.kind === 'all') await linkDatabases(plan, context);
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
   const unreachable = await cluster.unreachable().catch(() => []);
   const newlyUnreachable = unreachable.filter((regionOrNode) => !plan.unreachable.includes(regionOrNode));
@@ -94,6 +97,26 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
     for (const problem of await cluster.resumeBackups())
       await context.observer.warn({ kind: 'not-continued', problem });
   return added;
+}
+
+/** Includes the namespaces that an interrupted attempt has restored. */
+async function linkDatabases(
+  { namespaces, skipped, rows }: RestorePlan,
+  { cluster, time }: RestoreContext,
+): Promise<void> {
+  const restored = new Set([
+    ...namespaces.map(({ into }) => into),
+    ...skipped.flatMap(({ namespace, reason }) => (reason === 'restored' ? namespace : [])),
+  ]);
+  const definitions = new Map(
+    (await rows.namespaces()).flatMap(({ name, definition }) => (restored.has(name) ? [[name, definition]] : [])),
+  );
+  for (const [name, definition] of definitions) {
+    const { owner = '', number = 0 } = parseDatabaseName(name) ?? {};
+    if (definition.databaseOf === null) await retrying(time, () => cluster.setDatabaseOf(name, null));
+    else if (isLinked(definition, definitions.get(owner) ?? {}, number))
+      await retrying(time, () => cluster.setDatabaseOf(name, owner));
+  }
 }
 
 /**

@@ -16,6 +16,7 @@ import { NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } f
 import { NamespaceJson, renderNamespace } from './render-namespace.ts';
 
 const RESTORABLE_UNTIL_HEADER = 'Meridian-Restorable-Until';
+const DATABASES_HEADER = 'Meridian-Dropped-Databases';
 const DropQuery = strictObject({
   confirm: Type.Optional(
     Type.String({ description: 'Required: the name of the namespace again. A URL that was meant for a key lacks it.' }),
@@ -62,7 +63,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
       summary: 'Drop a namespace with all its data',
       description:
         'The namespace can be restored until `Meridian-Restorable-Until`: for one day, unless the node is ' +
-        'configured otherwise. The request can be repeated.',
+        'configured otherwise. Its numbered Redis databases are dropped with it. The request can be repeated.',
       params: NamespaceParams,
       querystring: DropQuery,
       headers: OptionsHeaders,
@@ -98,7 +99,7 @@ export function dropRoutes(app: App, http: HttpContext): void {
     respond: async (service, options, request) => {
       const { id, replace } = request.body;
       const namespace = await service.drops[replace ? 'replace' : 'restore'](namespaceFromPath(request), id, options);
-      return { body: renderNamespace(namespace) };
+      return { body: renderNamespace(namespace, service) };
     },
   });
 }
@@ -107,7 +108,13 @@ function droppedResponse(): object {
   const description = 'When the data will be deleted. Omitted if it is deleted immediately.';
   return {
     ...emptyResponse('Dropped.', false),
-    headers: { [RESTORABLE_UNTIL_HEADER]: { type: 'string', description } },
+    headers: {
+      [RESTORABLE_UNTIL_HEADER]: { type: 'string', description },
+      [DATABASES_HEADER]: {
+        type: 'string',
+        description: 'The Redis databases that went with it, separated by commas.',
+      },
+    },
   };
 }
 
@@ -127,16 +134,17 @@ async function drop(
       'This request would drop a whole namespace. Nothing was done. If you mean that, add "?confirm=" and its name.',
       { needs: 'confirm' },
     );
-  if (purge) {
-    await (id === undefined ? service.drops.purge(name, options) : service.drops.purgeById(name, id, options));
-    return { status: 204 };
-  }
-  if (id !== undefined)
+  if (id !== undefined && !purge)
     throw new MeridianError('INVALID_PARAMETER', '"id" selects the namespace to purge, so it needs "purge".', {
       parameter: 'id',
     });
-  const dropped = await service.drops.drop(name, options);
-  return dropped
-    ? { status: 204, headers: headerLine(RESTORABLE_UNTIL_HEADER, formatIsoTime(dropped.keptUntilMs)) }
-    : { status: 204 };
+  const databases = new Set<string>();
+  const recording = { ...options, onDatabase: (database: string) => void databases.add(database) };
+  const dropped = purge ? undefined : await service.drops.drop(name, recording);
+  if (purge)
+    await (id === undefined ? service.drops.purge(name, recording) : service.drops.purgeById(name, id, recording));
+  const headers =
+    (dropped ? headerLine(RESTORABLE_UNTIL_HEADER, formatIsoTime(dropped.keptUntilMs)) : '') +
+    (databases.size > 0 ? headerLine(DATABASES_HEADER, [...databases].sort().join(',')) : '');
+  return { status: 204, headers };
 }

@@ -13,6 +13,7 @@ import { type JsonOf, type JsonResponse, jsonRoute, type RequestWith } from '../
 import { jsonResponse, operationResponses, responses, WRITE_ERRORS } from '../responses.ts';
 import { model, NamespaceParams, NoQuery, OptionsHeaders, strictModel, strictObject } from '../schemas.ts';
 import {
+  DatabaseOf,
   DroppedNamespaceJson,
   NamespaceJson,
   renderDroppedNamespace,
@@ -20,10 +21,11 @@ import {
   SETTING_FIELDS,
 } from './render-namespace.ts';
 
-export const NamespaceBody = strictModel('NamespaceChange', {
+export const NAMESPACE_FIELDS = {
   name: Type.Optional(Type.String({ description: 'Must match the name in the path.' })),
   ...SETTING_FIELDS,
-});
+};
+const NamespaceBody = strictModel('NamespaceChange', { ...NAMESPACE_FIELDS, databaseOf: DatabaseOf });
 
 const PutHeaders = Type.Object({
   ...OptionsHeaders.properties,
@@ -56,7 +58,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       response: responses({ 200: jsonResponse('All namespaces.', NamespaceList) }),
     },
     respond: (service, _options, request) => {
-      const namespaces = service.namespaces.all().map(renderNamespace);
+      const namespaces = service.namespaces.all().map((namespace) => renderNamespace(namespace, service));
       const wantsDropped = request.query.dropped;
       const dropped = wantsDropped ? { dropped: service.drops.restorable().map(renderDroppedNamespace) } : {};
       return { body: { namespaces, ...dropped } };
@@ -75,7 +77,7 @@ export function namespaceRoutes(app: App, http: HttpContext): void {
       response: operationResponses({ 200: jsonResponse('The namespace.', NamespaceJson) }, []),
     },
     respond: async (service, options, request) => ({
-      body: renderNamespace(await service.namespaces.find(namespaceFromPath(request), options)),
+      body: renderNamespace(await service.namespaces.find(namespaceFromPath(request), options), service),
     }),
   });
   jsonRoute(app, http, {
@@ -123,10 +125,11 @@ async function putNamespace(
       'The "name" in the body is not the name in the path. A namespace cannot be renamed. Check which one you want to set, and name it in both.';
     throw invalidBody(detail, { name });
   }
+  const change = { ...fromApi(settings), databaseOf: settings.databaseOf };
   if (isCreateOnly(request))
-    return { status: 201, body: renderNamespace(await service.namespaces.create(name, fromApi(settings), options)) };
-  const { namespace, isNew } = await service.namespaces.put(name, fromApi(settings), options);
-  return { status: isNew ? 201 : 200, body: renderNamespace(namespace) };
+    return { status: 201, body: renderNamespace(await service.namespaces.create(name, change, options), service) };
+  const { namespace, isNew } = await service.namespaces.put(name, change, options);
+  return { status: isNew ? 201 : 200, body: renderNamespace(namespace, service) };
 }
 
 /** @throws INVALID_PARAMETER */

@@ -45,7 +45,7 @@ function coordinator() {
     return changes.progress().phase;
   };
   const apply = () => changes.apply(ONLY_US, layout.latest?.version ?? 0, optionsOf());
-  const move = () => changes.move(SHOP, { us: 1 }, optionsOf());
+  const move = () => changes.move([SHOP], { us: 1 }, optionsOf());
   return { changes, us, apply, move, phaseAfterTicks };
 }
 

@@ -101,12 +101,12 @@ export class LayoutChanges {
   }
 
   /**
-   * Starts to move the keys of a namespace to the replicas of another placement. Does nothing if the
-   * namespace already has that placement. `mayMove` is awaited after each read of the layout, and throws to reject the move.
+   * Starts to move the keys of namespaces to the replicas of another placement. Does nothing if they
+   * already have that placement. `mayMove` is awaited after each read of the layout, and throws to reject the move.
    * @throws LAYOUT_CONFLICT if the layout is changing; QUORUM_UNAVAILABLE, OUTCOME_UNKNOWN
    */
   async move(
-    { id, placement: definedPlacement }: Namespace,
+    namespaces: readonly Namespace[],
     placement: Placement,
     options: RequestOptions,
     mayMove?: () => Promise<void>,
@@ -117,10 +117,14 @@ export class LayoutChanges {
       const { running } = currentLayout;
       if ((running?.phase ?? 'stable') !== 'stable')
         throw new MeridianError('LAYOUT_CONFLICT', 'The layout is changing. Try again when that is done.');
-      const currentPlacement = running ? effectivePlacement(running, id, definedPlacement).placement : definedPlacement;
-      if (isSamePlacement(currentPlacement, placement)) return undefined;
+      const moving = namespaces.filter(
+        ({ id, placement: defined }) =>
+          !isSamePlacement(running ? effectivePlacement(running, id, defined).placement : defined, placement),
+      );
+      if (moving.length === 0) return undefined;
       const regions = running?.after ?? this.#context.placement.layout.regions;
-      const details = { moved: { [id]: placement }, isRemoved: this.#isNamespaceDropped };
+      const moved = Object.fromEntries(moving.map(({ id }) => [id, placement]));
+      const details = { moved, isRemoved: this.#isNamespaceDropped };
       return this.#ensureReplicas(withChangeStarted(currentLayout, regions, regions, details));
     };
     await this.#agreement.change(options, start, mayMove);

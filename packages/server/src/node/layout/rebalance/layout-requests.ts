@@ -141,18 +141,18 @@ export class LayoutRequests implements LayoutService {
   }
 
   /**
-   * Starts to move a namespace to the replicas of another placement, while requests are served.
+   * Starts to move namespaces to the replicas of another placement, while requests are served.
    * @throws LAYOUT_CONFLICT
    */
   async move(
-    namespace: Namespace,
+    namespaces: readonly Namespace[],
     placement: Placement,
     options: RequestOptions,
     mayMove?: () => Promise<void>,
   ): Promise<void> {
     this.#rejectAfterLoss();
     await this.#waitForPreviousChange();
-    await this.#changes.move(namespace, placement, options, mayMove);
+    await this.#changes.move(namespaces, placement, options, mayMove);
   }
 
   /** Waits briefly for all stores to report that the last change is complete. Otherwise a change right after another would be rejected. */
