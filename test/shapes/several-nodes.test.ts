@@ -3,14 +3,10 @@
 import { onCluster, optionsOf, type TestCluster } from '@meridian/server/node/cluster.testing';
 import { describe, expect, it } from 'vitest';
 import { withZones } from '../simulation/cluster/layouts.ts';
-import { expectMissing } from '../support/missing-behaviour.ts';
 
 const NODES = ['us-1', 'us-2', 'us-3'];
-const ONE_DECIDER = "every write of an eventual key goes to its region's deciding replica";
 
 describe.each(['eventual', 'strong'] as const)('in three zones, in the mode %s', (mode) => {
-  const expectAsOnOneServer = (check: () => void) => (mode === 'strong' ? check() : expectMissing(ONE_DECIDER, check));
-  const suffix = mode === 'strong' ? '' : ' (expected to fail)';
   const level = mode;
 
   const inRegion = (play: (cluster: TestCluster) => Promise<void>) =>
@@ -26,22 +22,22 @@ describe.each(['eventual', 'strong'] as const)('in three zones, in the mode %s',
       },
     );
 
-  it(`increments at all nodes return different sums${suffix}`, () =>
+  it('increments at all nodes return different sums', () =>
     inRegion(async (cluster) => {
       const increment = (node: string) =>
         cluster.node(node).service.keyValues.edit('shop', 'n', { kind: 'increment', by: 1 }, optionsOf({ level }));
       const sums = (await Promise.all(NODES.map(increment))).map(({ counter }) => Number(counter));
       await cluster.settle();
       for (const node of NODES) expect(await cluster.get(node, 'n', { in: 'shop', level })).toEqual(['3']);
-      expectAsOnOneServer(() => expect(sums.toSorted((one, other) => one - other)).toEqual([1, 2, 3]));
+      expect(sums.toSorted((one, other) => one - other)).toEqual([1, 2, 3]);
     }));
 
-  it(`puts at all nodes leave one value${suffix}`, () =>
+  it('puts at all nodes leave one value', () =>
     inRegion(async (cluster) => {
       await Promise.all(NODES.map((node) => cluster.put(node, 'cart', node, { in: 'shop', level })));
       await cluster.settle();
       const values = await cluster.get('us-1', 'cart', { in: 'shop', level });
       expect(NODES).toContain(values[0]);
-      expectAsOnOneServer(() => expect(values).toHaveLength(1));
+      expect(values).toHaveLength(1);
     }));
 });

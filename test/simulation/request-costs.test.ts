@@ -1,7 +1,8 @@
 // What one request costs a healthy cluster: the rows that all stores write or remove, and the messages between nodes. The counts include
 // the work that follows the response. They are exact, so a change that lowers one updates it here, and one that raises it says why.
 
-import { plainKeyOf } from '@meridian/core/base/ids';
+import { plainKeyOf, type StoreId } from '@meridian/core/base/ids';
+import { decodeRecord } from '@meridian/core/record/codec/record-codec';
 import { STREAM_LIMITS } from '@meridian/server/node/runtime/limits';
 import type { KeyOperation } from '@meridian/server/node/service/key-values';
 import type { NamespaceChange } from '@meridian/server/node/service/namespaces';
@@ -83,10 +84,14 @@ const readAndCommit: Request = async (cluster, node) => {
 };
 
 /** Sends the request to a node that holds the key `a`, or to one that does not. */
-function atNode(kind: 'replica' | 'other', request: Request): Request {
+function atNode(role: 'decider' | 'neighbour' | 'other', request: Request): Request {
   return (cluster) => {
-    const holds = (node: string) => [...cluster.disk(node).durableKeys()].some((key) => plainKeyOf(key) === 'a');
-    return request(cluster, cluster.simulated.members.find(({ name }) => holds(name) === (kind === 'replica'))!.name);
+    const roleOf = (node: string) => {
+      const record = [...cluster.disk(node).durableRows()].find(([key]) => plainKeyOf(key) === 'a')?.[1];
+      if (!record) return 'other';
+      return decodeRecord(record).vector.has(cluster.storeId(node) as StoreId) ? 'decider' : 'neighbour';
+    };
+    return request(cluster, cluster.simulated.members.find(({ name }) => roleOf(name) === role)!.name);
   };
 }
 
@@ -123,14 +128,16 @@ describe('a strong namespace in three regions', () => {
 
 describe('four stores in one region', () => {
   itCosts({ us: 4 }, { placement: { us: 1 } }, [
-    ['a routed write of one copy', 1, 0, atNode('replica', write('a'))],
+    ['a routed write of one copy', 1, 0, atNode('decider', write('a'))],
     ['a forwarded write of one copy', 1, 2, atNode('other', write('a'))],
     ['a forwarded read', 0, 2, atNode('other', read())],
   ]);
   itCosts({ us: 4 }, { placement: { us: 3 } }, [
-    ['a routed write of three copies', 3, 4, atNode('replica', write('a'))],
-    ['a forwarded write of three copies', 3, 6, atNode('other', write('a'))],
-    ['a routed read of three copies', 0, 2, atNode('replica', read())],
+    ['a routed write of three copies', 3, 2, atNode('decider', write('a'))],
+    ['a forwarded write of three copies', 3, 4, atNode('other', write('a'))],
+    ['a write at another of three copies', 3, 4, atNode('neighbour', write('a'))],
+    ['a routed read of three copies', 0, 0, atNode('decider', read())],
+    ['a read at another of three copies', 0, 2, atNode('neighbour', read())],
     ['a forwarded read of three copies', 0, 4, atNode('other', read())],
   ]);
 });

@@ -1,3 +1,7 @@
+import { MeridianClient } from '@meridian/client';
+import { FetchTransport } from '../../../packages/client/src/transport/fetch-transport.ts';
+import { NETWORK } from '../../../packages/client/src/transport/network.ts';
+import type { Network } from '../../../packages/client/src/transport/transport.ts';
 import type { Member } from '../cluster/member.ts';
 import type { SimulatedCluster } from '../cluster/simulated-cluster.ts';
 import type { Trace } from '../cluster/trace.ts';
@@ -39,6 +43,24 @@ export class ClientNetwork {
     this.#frontEnd = frontEnd;
     this.#random = random;
     this.#trace = trace;
+  }
+
+  /** A new client that runs next to the node `home`. */
+  client(
+    home: Member,
+    endpoints: readonly string[],
+    namespace: string,
+    interfere?: Interference,
+    timeoutMs?: number,
+  ): MeridianClient {
+    const fetch = this.fetchFrom(home, interfere);
+    const network: Network = {
+      transportTo: (endpoint) => new FetchTransport(endpoint, fetch),
+      bypassesFetch: true,
+      close: () => Promise.resolve(),
+    };
+    const options = { endpoints, timeoutMs, namespace, [NETWORK]: network };
+    return new MeridianClient(options);
   }
 
   /** The `fetch` of a client that runs next to the node `home`. */

@@ -9,7 +9,7 @@ export const APPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/record-reads.ts',
-        find: 'if (!majority.isNeeded(key)) return read();',
+        find: 'if (!majority.isNeededToRead(key)) return read();',
         replacement: 'if (majority) return read();',
       },
     ],
@@ -19,8 +19,8 @@ export const APPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     rule: 'a write replaces what its region has acknowledged',
     edits: [
       {
-        file: 'packages/server/src/node/eventual/read-before-write.ts',
-        find: 'return !isOrderedWithUpdates && this.#regionalMajority.isNeeded(key);',
+        file: 'packages/server/src/node/eventual/handover.ts',
+        find: 'return accesses.some(({ key }) => neighboursOf(this.#context, key).length > 0);',
         replacement: 'return false;',
       },
     ],

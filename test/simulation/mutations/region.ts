@@ -1,4 +1,4 @@
-import { type Mutation, scenario } from './mutation.ts';
+import { type Mutation, scenario, seeds } from './mutation.ts';
 
 /** Bugs that keep the stores of a region from acting as one. */
 export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -12,6 +12,57 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
       },
     ],
     foundBy: scenario('region', 'allNodesWriteAtOneDecider'),
+  },
+  'replica-keeps-its-writes': {
+    rule: "every write goes to the key's decider",
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/record-writes.ts',
+        find: 'const needsDecider = mustChooseDecider(this.#context, key);',
+        replacement: 'const needsDecider = false;',
+      },
+    ],
+    foundBy: seeds('one-server'),
+  },
+  'replica-takes-over-alone': {
+    rule: 'a replica does not take over while a neighbour reaches the decider',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/deciders.ts',
+        find: 'mustYield(context, store, order) ? 2 : ',
+        replacement: '',
+      },
+    ],
+    foundBy: scenario('one-decider', 'aSilentLinkGivesNoLockTwoHolders'),
+  },
+  'overlap-counts-one-store': {
+    rule: 'a context is checked against the writes of all stores of the region',
+    edits: [
+      {
+        file: 'packages/core/src/record/write/record-writer.ts',
+        find: 'isInRegion?.(store)',
+        replacement: '!isInRegion',
+      },
+    ],
+    foundBy: scenario('one-decider', 'aContextFromBeforeAStandInsPutIsRejected'),
+  },
+  'distant-read-avoids-decider': {
+    rule: 'a region without replicas reads where it writes',
+    edits: [
+      { file: 'packages/server/src/node/eventual/record-reads.ts', find: ', this.#deciderOf(key))', replacement: ')' },
+    ],
+    foundBy: scenario('one-decider', 'aRegionWithoutReplicasReadsItsWrites'),
+  },
+  'second-replica-asks-nobody': {
+    rule: 'one of two replicas asks the decider if another region can stand in for it',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/regional-majority.ts',
+        find: 'nearCount < 2 ||',
+        replacement: 'nearCount < 3 ||',
+      },
+    ],
+    foundBy: scenario('one-decider', 'aBypassedReplicaReadsItsRegionsWrite'),
   },
   'decider-asks-nobody': {
     rule: 'a decider that may lag asks its neighbours first',
@@ -51,8 +102,8 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/handover.ts',
-        find: 'return isOrderedWithUpdates === true &&',
-        replacement: 'return false &&',
+        find: 'accesses.some(({ key }) => neighboursOf(',
+        replacement: "accesses.some(({ key, mutation }) => mutation?.kind !== 'edit' && neighboursOf(",
       },
     ],
     foundBy: scenario('region', 'aNeighbourDecidesOnce'),

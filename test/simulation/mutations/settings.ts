@@ -29,8 +29,8 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/deciders.ts',
-        find: 'hashes.text(namespaceIdOf(key))',
-        replacement: 'hashes.text(key)',
+        find: 'routeAmong(context, namespaceIdOf(keys[0] as RecordKey),',
+        replacement: 'routeAmong(context, keys[0] as never,',
       },
     ],
     foundBy: seeds('mixed+usual-faults+one-region+plain'),

@@ -15,6 +15,7 @@ describe('the plan of a run', () => {
       ['lost-rows'],
       ['client-availability'],
       ['own-writes'],
+      ['one-server'],
       ['availability'],
     ];
     const drawn = kinds.flatMap((names) => plans(...names));

@@ -32,6 +32,7 @@ const KINDS = [
   'client',
   'client-availability',
   'own-writes',
+  'one-server',
 ];
 /** These find a fault that one seed in a hundred has, with a probability of 95%. */
 const USUAL_SEEDS = 300;

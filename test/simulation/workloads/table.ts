@@ -9,6 +9,7 @@ import { KeyValueWorkload } from './key-values/workload.ts';
 import { LargeValueWorkload } from './large-values.ts';
 import { LostRowsWorkload } from './lost-rows.ts';
 import { MixedWorkload } from './mixed/workload.ts';
+import { OneServerWorkload } from './one-server/workload.ts';
 import { OwnWritesWorkload } from './own-writes.ts';
 import { RaceWorkload } from './races.ts';
 import { StepWorkload } from './steps/workload.ts';
@@ -139,6 +140,14 @@ export const WORKLOADS: Readonly<Record<string, Spec<Workload>>> = {
     create: (run, random) => new OwnWritesWorkload(run, random),
     share: 0,
     faultsMs: 8_000,
+    needs: ['wide-windows', 'one-region'],
+    onlyWith: [],
+  },
+  'one-server': {
+    about: 'calls of the client and of Redis race for a key at all nodes of a region, which must act as one server',
+    create: (run, random) => new OneServerWorkload(run, random),
+    share: 0,
+    faultsMs: 12_000,
     needs: ['wide-windows', 'one-region'],
     onlyWith: [],
   },

@@ -88,8 +88,10 @@ const REQUEST_FIELDS = {
       fromWire: ({ name }) => name,
     }),
   ),
-  // The receiver is the keys' decider, and edits must not land in the middle of a read-modify-write.
+  // Makes a node of protocol 19 treat itself as the keys' decider. Later nodes do so for every write.
   isOrdered: extraFlag(46),
+  // The sender has itself received the write from another node, so the receiver does not pass it on again.
+  isPassedOn: extraFlag(175),
 };
 
 const level = oneOf(['eventual', 'session', 'quorum', 'strong']);
@@ -119,9 +121,10 @@ export interface ForwardedWrite<MutationType = Mutation> {
   readonly level: ValueOf<typeof level>;
   readonly reservationName?: string | undefined;
   readonly isOrdered?: boolean | undefined;
+  readonly isPassedOn?: boolean | undefined;
 }
 
-function writeToWire({ write, level, reservationName, isOrdered }: ForwardedWrite): SentWrite {
+function writeToWire({ write, level, reservationName, isOrdered, isPassedOn }: ForwardedWrite): SentWrite {
   const { key, mutation, update, context, session, siblings, rejectsOverlap } = write;
   const { body, contentType, ttlMs, details } = mutationToWire(mutation, update);
   return {
@@ -143,12 +146,12 @@ function writeToWire({ write, level, reservationName, isOrdered }: ForwardedWrit
     siblings,
     reservationName,
     isOrdered,
+    isPassedOn,
   };
 }
 
 function writeFromWire(sent: SentWrite): ForwardedWrite {
-  const { key, seenWrites, totals, inherited, incarnation, session, siblings, level, reservationName, isOrdered } =
-    sent;
+  const { key, seenWrites, totals, inherited, incarnation, session, siblings, level, reservationName } = sent;
   for (const one of siblings ?? []) checkCompressed(one);
   // With `Required`, a new field of `RecordWrite` does not compile until it travels.
   const write: Required<RecordWrite> = {
@@ -167,7 +170,7 @@ function writeFromWire(sent: SentWrite): ForwardedWrite {
     siblings,
     rejectsOverlap: sent.rejectsAll ? 'all' : sent.rejectsOverlap ? 'region' : undefined,
   };
-  return { write, level, reservationName, isOrdered };
+  return { write, level, reservationName, isOrdered: sent.isOrdered, isPassedOn: sent.isPassedOn };
 }
 
 const forwardedWrite = convertedMessage(sentWrite, { toWire: writeToWire, fromWire: writeFromWire });

@@ -12,6 +12,7 @@ import { CallFailed } from '../cluster/calls.ts';
 import type { CallHandlers } from '../cluster/handlers.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { troubledLinks } from '../cluster/troubled-links.ts';
+import { decidesHere } from '../eventual/deciders.ts';
 import type { LayoutManager } from '../layout/layout.ts';
 import type { Namespaces } from '../namespaces/namespaces.ts';
 import type { StreamSender } from '../replication/sender.ts';
@@ -390,12 +391,16 @@ export class Status implements StatusService {
     return wantsLoad ? { ...status, load, storage } : status;
   }
 
-  /** For each partition of the namespace, whether this node's store is a replica (`held`). */
+  /** For each partition of the namespace, whether this node's store is a replica, and decides its eventual keys. */
   async partitions(name: string, options: RequestOptions): Promise<HeldPartitions> {
     const { catalog, self } = this.#context;
     const namespace = catalog.get(name) ?? (await this.#sources.namespaces.find(name, options));
+    const isServed = (replicas: readonly Replica[]): boolean =>
+      replicas.some(({ store }) => store === self.store) &&
+      (namespace.mode === 'strong' || decidesHere(this.#context, namespace.id, replicas));
+    const served = new Map<readonly Replica[], boolean>();
     const isHeld = (_none: unknown, partition: number): boolean =>
-      catalog.replicasOfPartition(namespace, partition as Partition).some(({ store }) => store === self.store);
+      served.getOrInsertComputed(catalog.replicasOfPartition(namespace, partition as Partition), isServed);
     const { id, partitionBy = 'key' } = namespace;
     return { id, partitionBy, region: self.region, held: Array.from({ length: PARTITIONS }, isHeld) };
   }

@@ -39,8 +39,8 @@ function besideDecider() {
 
 it('a result of the decider ages on its way, and a higher level adds to it', async () => {
   const { reads, request } = besideDecider();
-  expect((await reads.read(storedKey('a'), vector({}), request)).stalenessMs).toBe(15);
-  const both = await reads.read(storedKey('a'), vector({}), { ...request, level: 'quorum' });
+  expect((await reads.readReserved(storedKey('a'), vector({}), request)).stalenessMs).toBe(15);
+  const both = await reads.readReserved(storedKey('a'), vector({}), { ...request, level: 'quorum' });
   expect(both.record?.vector).toEqual(vector({ 'eu.a': 1, 'ap.a': 1 }));
 });
 

@@ -15,11 +15,10 @@ import type { HedgedAttempt } from '../runtime/timing.ts';
 import { checkStepBytesLimit, NotAtomic, stepTooLarge } from '../service/several-keys.ts';
 import type { NodeContext } from '../store/context.ts';
 import { stalenessAfterTrip } from '../store/freshness/staleness.ts';
-import { type DeciderContext, hasChoiceOfDecider, routeToDecider } from './deciders.ts';
+import { type DeciderContext, routeToDecider } from './deciders.ts';
 import type { KeyReservations } from './key-reservations.ts';
 import { catchUpWithNeighbours, mayLagNeighbours } from './neighbours.ts';
 import { NO_TOKEN, type RecordReads } from './record-reads.ts';
-import { countsAllRegions } from './record-writes.ts';
 
 type Dependencies = DeciderContext &
   Pick<
@@ -32,9 +31,8 @@ type Outcomes = readonly ReadOutcome[];
 type ByteCounter = ((bytes: number) => void) | undefined;
 
 /**
- * Reads keys of an eventual namespace at their *decider*: the one replica in each region that orders a key's
- * read-modify-writes (`deciders.ts`). Another replica may lag behind the decider, and an update based on its value
- * would have to retry. If this store is the decider and need not wait, a read returns its result without a promise.
+ * Reads keys of an eventual namespace at their *decider*: the one replica in each region that orders a key's writes
+ * (`deciders.ts`). Only it can take a reservation, or a snapshot of several keys. If this store is the decider and need not wait, a read returns its result without a promise.
  *
  * A read at another node is a `readStep` call (a *step* is an atomic operation on several keys). A call with a
  * reservation's name also reserves its keys (`KeyReservations`) or, if it has no keys, ends that reservation.
@@ -50,14 +48,9 @@ export class DeciderReads {
     this.#reservations = reservations;
   }
 
-  /** Reads one key. The result includes the decider's record, and whatever the consistency level guarantees. */
-  read(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
-    const { level, reservationName: reservation } = request;
-    // An ordinary read suffices if it reserves nothing, and either no region has several replicas, or the level asks a
-    // majority of all replicas.
-    const needsDecider =
-      reservation !== undefined || (hasChoiceOfDecider(this.#context, key) && !countsAllRegions(level));
-    if (!needsDecider) return this.#reads.read(key, token, request);
+  /** Reads one key under a reservation. The result includes the decider's record, and whatever the consistency level guarantees. */
+  readReserved(key: RecordKey, token: SessionToken, request: RunningRequest): ReadOutcome | Promise<ReadOutcome> {
+    const { level } = request;
     // `undefined`: a single-key read has no `ByteCounter`.
     const deciderOutcomes = this.#readAtDecider([key], { ...request, level: 'eventual' }, undefined);
     if (level !== 'eventual') return this.#mergeWithReadAtLevel(deciderOutcomes, key, token, request);

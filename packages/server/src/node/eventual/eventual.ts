@@ -21,7 +21,7 @@ type Dependencies = Pick<
   // The other replicas, and the means of reaching them.
   | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'sharedCalls')
   // The process.
-  | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'hashes' | 'log' | 'metrics')
+  | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'hashes' | 'log' | 'metrics' | 'upgrade')
 >;
 
 interface Collaborators {
@@ -53,7 +53,7 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
     view.visibleBytes(key, bytes),
   );
   const reservations = new KeyReservations(context);
-  // Reads a key at its *decider*, the replica that serializes the key's read-modify-writes in a region.
+  // Reads a key at its *decider*, the replica that serializes the key's writes in a region.
   const deciderReads = new DeciderReads(context, recordReads, reservations);
   const readBeforeWrite = new ReadBeforeWrite(context, recordReads, absentRecords, regionalMajority);
   const recordWrites = new RecordWrites(context, readBeforeWrite, awaitedClaims, reservations, diverted);
@@ -67,7 +67,7 @@ export function buildEventual(context: Dependencies, { awaitedClaims, view }: Co
       readMany: ({ keys }) => recordReads.onManyCall(keys),
       readStep: (call, from, { requestId }, deadline) => deciderReads.onCall(from, call, requestId, deadline),
       write: (call, from, { requestId }, deadline) => recordWrites.onCall(from, call, requestId, deadline),
-      writeMany: (call, _from, { requestId }, deadline) => recordWrites.onManyCall(call, requestId, deadline),
+      writeMany: (call, from, { requestId }, deadline) => recordWrites.onManyCall(from, call, requestId, deadline),
       writeStep: (call, from, { requestId }, deadline) => recordWrites.onStepCall(from, call, requestId, deadline),
     },
   };

@@ -1,74 +1,65 @@
 import { MeridianError } from '@meridian/core/base/errors';
 import type { NodeName, RecordKey } from '@meridian/core/base/ids';
-import type { WireRows } from '@meridian/core/protocol/fields';
-import { CallFailed } from '../cluster/calls.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceReadError, type KeyAccess } from '../store/writes/next-record.ts';
+import { type AnnouncementContext, Announcements } from './announcements.ts';
 import { type DeciderContext, neighboursOf, replicasInDeciderOrder } from './deciders.ts';
 import {
   mayLagNeighbours,
-  mergeFetched,
   NEIGHBOUR_FETCH_TIMEOUT_MS,
   untilNeighboursConnect,
   withoutSlowNeighbours,
 } from './neighbours.ts';
 
-type Dependencies = DeciderContext &
-  Pick<NodeContext, 'calls' | 'clock' | 'clusterClock' | 'lifecycle' | 'localStore' | 'sleeps'>;
+type Dependencies = DeciderContext & AnnouncementContext & Pick<NodeContext, 'lifecycle' | 'sleeps'>;
 
-// In each region, one replica of a key is its *decider* (`deciders.ts`), which serializes the key's read-modify-writes
-// (*updates*). The key's other replicas in the region are its *neighbours*. In a restart or a layout change, the role
-// passes from store A to store B. Nodes learn of that at different times, so for a while both stores receive updates.
+// In each region, one replica of a key is its *decider* (`deciders.ts`), which serializes the key's writes. The key's
+// other replicas in the region are its *neighbours*. In a restart or a layout change, the role passes from store A to
+// store B. Nodes learn of that at different times, so for a while both stores receive writes.
 //
-// So a store that may not be the only decider *announces* each update to its neighbours before committing it. When A
-// announces, B finishes the commits that it has started, aborts the updates of the same keys that it has only
-// announced, and responds with its records. Of two concurrent updates, at least one thus sees the other or is aborted,
+// So a store that may not be the only decider *announces* each write to its neighbours before committing it. When A
+// announces, B finishes the commits that it has started, aborts the writes of the same keys that it has only
+// announced, and responds with its records. Of two concurrent writes, at least one thus sees the other or is aborted,
 // and restarts. Stores that cannot reach each other still both decide.
 
-/** An update between its announcement and its commit. */
-interface AnnouncedUpdate {
+/** A write between its announcement and its commit. */
+interface AnnouncedWrite {
   readonly keys: readonly RecordKey[];
-  /** Set if the update must restart: a neighbour has announced one of the same keys, or has not responded. */
+  /** Set if the write must be announced again: a neighbour has announced one of the same keys, or has not responded. */
   mustRestart: boolean;
 }
 
 /** The timeout for a neighbour that is unlikely to be deciding, and may never respond: it has a stalled disk, no database or bad links. */
 const SHORT_FETCH_TIMEOUT_MS = 50;
-/** The minimum delay before a create or an edit (a partial update) is announced again. */
+/** The minimum delay before a write is announced again. */
 const REANNOUNCE_MS = 5;
 
-/**
- * Sends and handles announcements. They are needed for updates, and also for creates and ordered edits
- * (`isOrderedEdit`), whose results depend on the key's current state too.
- */
+/** Sends and handles announcements. */
 export class Handover {
   readonly #context: Dependencies;
-  readonly #announced = new Set<AnnouncedUpdate>();
+  readonly #announcements: Announcements;
+  readonly #announced = new Set<AnnouncedWrite>();
   readonly #committing = new Set<Promise<unknown>>();
 
   constructor(context: Dependencies) {
     this.#context = context;
+    this.#announcements = new Announcements(context);
   }
 
-  /** Whether a write depends on the current state of its keys, and another store of this region may be deciding them. */
-  isNeeded(accesses: readonly KeyAccess[], request: RunningRequest): boolean {
-    return accesses.some(
-      (one) =>
-        (dependsOnRead(one) || one.mutation?.kind === 'create' || isOrderedEdit(one.mutation, request)) &&
-        neighboursOf(this.#context, one.key).length > 0,
-    );
+  /** Whether another store of this region may be deciding one of the keys. */
+  isNeeded(accesses: readonly KeyAccess[]): boolean {
+    return accesses.some(({ key }) => neighboursOf(this.#context, key).length > 0);
   }
 
   /**
    * Commits a write for which `isNeeded` holds, by calling `commitWrite`. The write is announced first only if a
    * neighbour may have decided something that this store lacks (`mayLagNeighbours`). The key's usual decider in a
    * stable, healthy region therefore commits at once.
-   * @throws CONDITION_FAILED if the write's keys must be read again. A write that has read no key gets
-   * SHUTTING_DOWN or RATE_LIMITED instead.
+   * @throws SHUTTING_DOWN, RATE_LIMITED. An update gets CONDITION_FAILED instead, so that it starts again
    */
   async commit<Result>(
     accesses: readonly KeyAccess[],
@@ -77,7 +68,7 @@ export class Handover {
   ): Promise<Result> {
     const { clock, lifecycle } = this.#context;
     const keys = accesses.map(({ key }) => key);
-    const accessWithRead = accesses.find(dependsOnRead);
+    const updated = accesses.find(({ update }) => update !== undefined);
     while (keys.some((key) => mayLagNeighbours(this.#context, key))) {
       const announced = { keys, mustRestart: false };
       this.#announced.add(announced);
@@ -87,18 +78,21 @@ export class Handover {
         this.#announced.delete(announced);
       }
       if (!announced.mustRestart) break;
-      if (accessWithRead) throw changedSinceReadError(accessWithRead.key);
-      // Any other write has nothing to reread, so it is only announced again. Each store waits for a different time, or
-      // two such writes would abort each other every time.
+      if (updated) throw changedSinceReadError(updated.key);
+      // Each store waits for a different time, or two writes would abort each other every time.
       await sleep(clock, REANNOUNCE_MS * this.#rankAmongNeighbours(keys));
       if (request.deadline.leftMs < request.timeoutMs / 4) throw announcementFailedError();
     }
     // The next decider may have taken over as soon as this node told its peers that it is stopping.
     if (lifecycle.isStopping && this.#neighboursOf(keys).length > 0)
-      throw accessWithRead ? changedSinceReadError(accessWithRead.key) : stoppingError();
+      throw updated ? changedSinceReadError(updated.key) : stoppingError();
     const committing = commitWrite();
     this.#committing.add(committing);
-    return await committing.finally(() => this.#committing.delete(committing));
+    try {
+      return await committing;
+    } finally {
+      this.#committing.delete(committing);
+    }
   }
 
   /** This store's position among its neighbours, in the order of their names, from 1. */
@@ -107,8 +101,8 @@ export class Handover {
   }
 
   /**
-   * Handles a neighbour's announcement: aborts this store's announced updates of the same keys, and resolves once the
-   * commits that it has already started are done. Its records then include all updates that could not be aborted.
+   * Handles a neighbour's announcement: aborts this store's announced writes of the same keys, and resolves once the
+   * commits that it has already started are done. Its records then include all writes that could not be aborted.
    */
   onAnnounced(from: NodeName, keys: readonly RecordKey[]): Promise<unknown> {
     this.#recordRival(from, keys);
@@ -121,7 +115,7 @@ export class Handover {
   /**
    * Records that a peer is deciding keys, so that announcements go to it even if it is slow. If this store should be
    * the decider of one of those keys, the peer is also a *rival*: for a while, `mayLagNeighbours` makes this store
-   * announce its own updates. An announcement of other keys makes no rival. Otherwise A's announcements would make B
+   * announce its own writes. An announcement of other keys makes no rival. Otherwise A's announcements would make B
    * announce, and B's would make A announce, forever.
    */
   #recordRival(from: NodeName, keys: readonly RecordKey[]): void {
@@ -145,20 +139,14 @@ export class Handover {
    * deciding has responded. If a neighbour is down, the next attempt skips it.
    */
   async #announce(keys: readonly RecordKey[], request: RunningRequest): Promise<boolean> {
-    const { calls, clock } = this.#context;
-    let haveAllResponded = true;
-    // An announcement is a `fetch` of the keys' rows, marked `isDeciding`. If `isAwaited` is false, the neighbour gets
-    // the short timeout, and the update proceeds even without its response.
-    const ask = ({ node }: Peer, isAwaited: boolean): Promise<WireRows> => {
+    const { clock } = this.#context;
+    // If `isAwaited` is false, the neighbour gets the short timeout, and the write proceeds even without its response.
+    const ask = (peer: Peer, isAwaited: boolean): Promise<boolean> => {
       const timeoutMs = Math.ceil(
         Math.min(isAwaited ? NEIGHBOUR_FETCH_TIMEOUT_MS : SHORT_FETCH_TIMEOUT_MS, request.deadline.leftMs / 4),
       );
-      return calls
-        .call(node, request.requestId, timeoutMs, { kind: 'fetch', keys, isDeciding: true })
-        .catch((error: unknown) => {
-          if (isAwaited && error instanceof CallFailed) haveAllResponded = false;
-          return [];
-        });
+      const responding = this.#announcements.announce(peer, keys, timeoutMs, request);
+      return isAwaited ? responding : responding.then(() => true);
     };
     await untilNeighboursConnect(this.#context, keys, request);
     const neighbours = this.#neighboursOf(keys);
@@ -172,22 +160,8 @@ export class Handover {
       // the time, so use the short timeout.
       return clock.monotonicMs() - connectedAtMs <= PEER_TIMEOUT_MS ? ask(peer, false) : [];
     });
-    await mergeFetched(this.#context, await Promise.all(responses), request);
-    return haveAllResponded;
+    return !(await Promise.all(responses)).includes(false);
   }
-}
-
-/** Whether a write is valid only if its key is unchanged since it was read. */
-function dependsOnRead({ update, rejectsOverlap }: KeyAccess): boolean {
-  return update !== undefined || Boolean(rejectsOverlap);
-}
-
-/**
- * Whether this is an edit such as `INCR` whose request asks to be ordered with updates, as Redis commands do. Its
- * effect merges with any other edit, but its result is correct only if it has seen the earlier edits.
- */
-export function isOrderedEdit(mutation: KeyAccess['mutation'], { isOrderedWithUpdates }: RunningRequest): boolean {
-  return isOrderedWithUpdates === true && mutation?.kind === 'edit';
 }
 
 function stoppingError(): MeridianError {

@@ -1,4 +1,4 @@
-// In each region, one replica of a key is its *decider*, which serializes the key's read-modify-writes (`deciders.ts`).
+// In each region, one replica of a key is its *decider*, which serializes the key's writes (`deciders.ts`).
 // The key's other replicas in that region are the decider's *neighbours*. While the decider is down or slow, a
 // neighbour decides in its place. So a store that has just taken over, or has just returned, may lack recent writes.
 // This file detects that case, and fetches the key from the neighbours. Asking a majority of the region is enough,
@@ -40,11 +40,12 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   // monotonic clock stops during a suspension, so reports from before it still look current.
   if (sleeps.sleptSinceMs(nowMs - CATALOG_STALE_AFTER_MS - PEER_TIMEOUT_MS, nowMs) > 0) return true;
   // Otherwise this store is up to date if, for each neighbour:
-  // 1. It has all writes that the neighbour had made as of less than a second ago (`caughtUpAsOfMs`).
+  // 1. It is connected, and has all writes that the neighbour had made as of less than a second ago (`caughtUpAsOfMs`).
   // 2. It has kept up like this for two seconds (`caughtUpSinceMs`), in which it has not seen the neighbour decide in
   //    its place (`lastSeenAsRivalAtMs`). That gives other nodes time to notice that this store is back, and to stop
-  //    sending their read-modify-writes to the neighbour.
-  const isCaughtUpWith = ({ caughtUpAsOfMs, caughtUpSinceMs = nowMs, lastSeenAsRivalAtMs }: Peer): boolean =>
+  //    sending their writes to the neighbour.
+  const isCaughtUpWith = ({ isUp, caughtUpAsOfMs, caughtUpSinceMs = nowMs, lastSeenAsRivalAtMs }: Peer): boolean =>
+    isUp &&
     caughtUpAsOfMs !== undefined &&
     nowMs - caughtUpAsOfMs < CATALOG_STALE_AFTER_MS &&
     nowMs - Math.max(caughtUpSinceMs, lastSeenAsRivalAtMs) > PEER_TIMEOUT_MS;

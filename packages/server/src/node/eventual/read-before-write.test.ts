@@ -54,7 +54,7 @@ it.each<[string, Partial<typeof LOST>, string[]]>([
     }),
     stub({}),
     stub({}),
-    stub({ isNeeded: () => false }),
+    stub({ isNeededToWrite: () => false }),
   );
   const write = stub<KeyAccess>({ key: storedKey('k') });
   const request = stub<RunningRequest>({ level: 'eventual', deadline: new Deadline(clock, 1_000) });

@@ -36,7 +36,7 @@ const CONTEXT_WAIT_MS = 1_000;
  * reasons.
  *
  * This store may be missing data: it is being bootstrapped, has not caught up since its node was down, is known to
- * have lost rows, or is one of three or more replicas in its region.
+ * have lost rows, or has neighbours that may still apply writes without the decider (`RegionalMajority`).
  *
  * The consistency level requires the read:
  * - At level session, a write must follow everything that its session has seen.
@@ -72,7 +72,7 @@ export class ReadBeforeWrite {
   isNeeded(write: KeyAccess, request: RunningRequest): boolean {
     if (!this.#context.bootstrap.isBootstrapped()) return true;
     if (this.#context.incompleteStores.includesThisStore) return true;
-    if (mayHaveMissedWrites(this.#context, write.key) || this.#mayLagRegion(write, request)) return true;
+    if (mayHaveMissedWrites(this.#context, write.key) || this.#regionalMajority.isNeededToWrite(write.key)) return true;
     if (mustReadMajority(write, request) || this.#lacksSession(write, request)) return true;
     const { key, mutation, context } = write;
     if (!context || !mutation) return false;
@@ -83,7 +83,7 @@ export class ReadBeforeWrite {
   async read(write: KeyAccess, request: RunningRequest): Promise<PriorRead> {
     const { key } = write;
     if (mayHaveMissedWrites(this.#context, key)) await fetchMissedWrites(this.#context, [key], request);
-    else if (this.#mayLagRegion(write, request)) await this.#regionalMajority.catchUp(key, request);
+    else if (this.#regionalMajority.isNeededToWrite(write.key)) await this.#regionalMajority.catchUp(key, request);
     const lostRowRead = this.#context.incompleteStores.includesThisStore
       ? await this.#fetchLostRow(key, request)
       : undefined;
@@ -187,11 +187,6 @@ export class ReadBeforeWrite {
     if (!record) return;
     const merged = this.#context.localStore.merge([{ key, bytes: encodeRecord(record) }]);
     await withSharedStoreTimeout(this.#context, deadline.leftMs, merged);
-  }
-
-  /** A request that is ordered with updates runs at the key's decider, which catches up by itself. */
-  #mayLagRegion({ key }: KeyAccess, { isOrderedWithUpdates }: RunningRequest): boolean {
-    return !isOrderedWithUpdates && this.#regionalMajority.isNeeded(key);
   }
 
   #lacksSession({ key, session }: KeyAccess, { level }: RunningRequest): boolean {

@@ -1,19 +1,21 @@
-// A write to an eventual key is acknowledged once a majority of its region's replicas have it. With three or more
-// replicas, that majority need not include the store that serves the next request. So each request first asks enough
-// other replicas to form a majority, and a region reads its own writes.
+// A write to an eventual key is acknowledged once a majority of its region's replicas have it, or a replica in another
+// region has stood in for a slow one. So only the key's decider is sure to have it. Any other replica that serves a
+// read first asks enough others to form a majority, the decider first, and a region reads its own writes.
 
 import { namespaceIdOf, type RecordKey, type StoreName } from '@meridian/core/base/ids';
 import { PendingBatch } from '@meridian/core/base/pending-batch';
-import { majoritySize, type Replica } from '@meridian/core/cluster/placement/by-distance';
+import { majoritySize } from '@meridian/core/cluster/placement/by-distance';
 import { BATCHED_CALLS_MAX } from '@meridian/core/protocol/calls/eventual';
 import { UNAVAILABLE } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { storeTooSlow } from '../runtime/errors.ts';
-import type { ClusterView, NodeContext } from '../store/context.ts';
-import { mergeFetched, NEIGHBOUR_FETCH_TIMEOUT_MS } from './neighbours.ts';
+import type { NodeContext } from '../store/context.ts';
+import { type DeciderContext, replicasInDeciderOrder } from './deciders.ts';
+import { mayLagNeighbours, mergeFetched, NEIGHBOUR_FETCH_TIMEOUT_MS } from './neighbours.ts';
 
-type Dependencies = ClusterView & Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'localStore' | 'status'>;
+type Dependencies = DeciderContext &
+  Pick<NodeContext, 'appliedSequences' | 'calls' | 'clock' | 'lifecycle' | 'localStore' | 'sleeps' | 'upgrade'>;
 type Request = Pick<RunningRequest, 'requestId' | 'deadline'>;
 
 /** The versions of one key that other replicas have returned. */
@@ -21,6 +23,7 @@ type Versions = readonly Uint8Array[];
 
 /** The keys that are fetched together, and have the same replicas. */
 interface Group {
+  /** In the order in which they decide. */
   readonly stores: readonly StoreName[];
   /** How many of `stores` must respond. */
   readonly needed: number;
@@ -31,7 +34,11 @@ interface Group {
   readonly fetched: PromiseWithResolvers<ReadonlyMap<RecordKey, Versions>>;
 }
 
-/** If a replica has not responded this long after its round trip, the others are asked too. */
+const ONE_DECIDER_SINCE = 20;
+/**
+ * If a replica has not responded this long after its round trip, the others are asked too. One of two replicas goes on
+ * alone, because it lacks a write only if it has been slow.
+ */
 const HEDGE_MS = 20;
 /** Messages cost far more than their keys. So while a fetch is in flight, new keys wait for its end, but at most this long. */
 const GATHER_MS_MAX = 2;
@@ -54,19 +61,47 @@ export class RegionalMajority {
   });
   #inFlightCount = 0;
   #cancelGathering: (() => void) | undefined;
-  /** Names each list of replicas, whatever its order. */
-  readonly #names = new WeakMap<readonly Replica[], string>();
 
   constructor(context: Dependencies) {
     this.#context = context;
   }
 
   /** Whether a single replica of the key may lack a write that this region has acknowledged. */
-  isNeeded(key: RecordKey): boolean {
+  #mayAnyReplicaLag(key: RecordKey): boolean {
     const { catalog, self } = this.#context;
-    if (!catalog.hasRegionOfSeveralStores || catalog.replicasInRegion(key, self.region).length < 3) return false;
+    if (!catalog.hasRegionOfSeveralStores) return false;
+    const nearCount = catalog.replicasInRegion(key, self.region).length;
+    if (nearCount < 2 || catalog.replicas(key).length < 3) return false;
     const namespace = catalog.byId(namespaceIdOf(key));
     return namespace !== 'dropped' && namespace?.mode === 'eventual';
+  }
+
+  /** Nodes of protocol 19 write at any replica. */
+  get #doAllWritesGoToDecider(): boolean {
+    return this.#context.upgrade.isEnabled(ONE_DECIDER_SINCE);
+  }
+
+  isNeededToRead(key: RecordKey): boolean {
+    if (!this.#mayAnyReplicaLag(key)) return false;
+    return (
+      !this.#doAllWritesGoToDecider || !this.#context.catalog.isReplicaHere(key) || mayLagNeighbours(this.#context, key)
+    );
+  }
+
+  /** Otherwise a decider that may lag gets its neighbours' writes through `Handover`. */
+  isNeededToWrite(key: RecordKey): boolean {
+    return this.#mayAnyReplicaLag(key) && !this.#doAllWritesGoToDecider;
+  }
+
+  /** The replica that decides the key while all are healthy. */
+  usualDecider(key: RecordKey): StoreName | undefined {
+    return this.#inDeciderOrder(key)[0];
+  }
+
+  #inDeciderOrder(key: RecordKey): readonly StoreName[] {
+    const { catalog, self } = this.#context;
+    const replicas = catalog.replicasInRegion(key, self.region);
+    return replicasInDeciderOrder(this.#context, key, self.region, replicas).map(({ store }) => store);
   }
 
   /**
@@ -100,13 +135,12 @@ export class RegionalMajority {
   }
 
   #groupFor(key: RecordKey, { requestId }: Request, except: StoreName | undefined): Group {
-    const { catalog, self } = this.#context;
-    const replicas = catalog.replicasInRegion(key, self.region);
-    const nameOfReplicas = this.#names.getOrInsertComputed(replicas, nameOf);
-    const name = except === undefined ? nameOfReplicas : `${nameOfReplicas} without ${except}`;
+    const replicas = this.#inDeciderOrder(key);
+    const stores = replicas.filter((store) => store !== (except ?? this.#context.self.store));
+    const name = `${stores.join(' ')} without ${except}`;
     if ((this.#groups.current?.get(name)?.keys.size ?? 0) >= BATCHED_CALLS_MAX) this.#groups.flush();
     const group = this.#groups.open().getOrInsertComputed(name, () => ({
-      stores: replicas.map(({ store }) => store).filter((store) => store !== (except ?? self.store)),
+      stores,
       needed: majoritySize(replicas.length) - 1,
       isReplica: except === undefined,
       requestId,
@@ -147,7 +181,9 @@ export class RegionalMajority {
       cancelHedge();
       fetched.resolve(found);
     };
-    const cancelHedge = clock.timer(HEDGE_MS + (unasked[0]?.rttMs ?? 0), () => ask(unasked.length));
+    const cancelHedge = clock.timer(HEDGE_MS + (unasked[0]?.rttMs ?? 0), () =>
+      stores.length === 1 ? fetched.resolve(found) : ask(unasked.length),
+    );
     this.#inFlightCount += 1;
     void fetched.promise.then(this.#onFetched);
     ask(needed);
@@ -170,11 +206,4 @@ export class RegionalMajority {
     const bootstrapped = sources.filter(({ isBootstrapped }) => isBootstrapped);
     return bootstrapped.length < needed ? sources : bootstrapped;
   }
-}
-
-function nameOf(replicas: readonly Replica[]): string {
-  return replicas
-    .map(({ store }) => store)
-    .sort()
-    .join(' ');
 }

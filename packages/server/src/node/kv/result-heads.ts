@@ -159,6 +159,12 @@ class LazyHead implements ResultHead {
     return this.#seen.ticket;
   }
 
+  get isForwarded(): boolean {
+    // The node that served a forwarded request is the one that this node called first.
+    const { hops, node, isDecidedElsewhere } = this.#served;
+    return isDecidedElsewhere === true || hops[0]?.node === node;
+  }
+
   /** Whether the result comes from an optimistic read. */
   get isOptimistic(): boolean {
     return this.#served.isOptimistic === true;

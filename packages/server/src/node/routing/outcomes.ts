@@ -24,6 +24,8 @@ export interface ServedBy {
   readonly isByLease?: true | undefined;
   /** Set if this was an optimistic read. See `RequestOptions.allowsOptimisticRead`. */
   readonly isOptimistic?: true | undefined;
+  /** Set if the read would have needed no messages at the key's decider. */
+  readonly isDecidedElsewhere?: boolean | undefined;
 }
 
 export interface ReadOutcome extends ServedBy {

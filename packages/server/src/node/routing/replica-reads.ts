@@ -34,11 +34,16 @@ export interface ReplicaRead {
 const STORE_HEDGE_DELAY_MS = 250;
 
 /**
- * Reads a key for which this store is not a replica, from the nearest replica.
+ * Reads a key for which this store is not a replica, from the nearest replica. Within its region, `preferred` is
+ * asked first.
  * @throws REPLICA_UNAVAILABLE
  */
-export function readFromNearestReplica(context: Dependencies, read: ReplicaRead): Promise<ReadOutcome> {
-  const attempts = attemptsAtOthers(context, read);
+export function readFromNearestReplica(
+  context: Dependencies,
+  read: ReplicaRead,
+  preferred?: Peer,
+): Promise<ReadOutcome> {
+  const attempts = attemptsAtOthers(context, read, preferred);
   if (attempts.length === 0) throw noReplicaReached(context.catalog.replicas(read.key));
   return runHedged(context, attempts, read.request.deadline, noReplicaRespondedInTime);
 }
@@ -114,10 +119,15 @@ export function runHedged<Result>(
   });
 }
 
-function attemptsAtOthers(context: Dependencies, read: ReplicaRead): readonly HedgedAttempt<ReadOutcome>[] {
-  return liveReplicaPeers(context, read.key, worstToleratedGrade(read.request)).map((peer) =>
-    hedgedReadAttempt(context, peer, read),
-  );
+function attemptsAtOthers(
+  context: Dependencies,
+  read: ReplicaRead,
+  preferred?: Peer,
+): readonly HedgedAttempt<ReadOutcome>[] {
+  const live = liveReplicaPeers(context, read.key, worstToleratedGrade(read.request));
+  const isPreferred = preferred !== undefined && live[0]?.region === preferred.region && live.includes(preferred);
+  const peers = isPreferred ? [preferred, ...live.filter((peer) => peer !== preferred)] : live;
+  return peers.map((peer) => hedgedReadAttempt(context, peer, read));
 }
 
 /** One attempt of a hedged read, at `peer`. */

@@ -18,7 +18,7 @@ const Partitions = model('HeldPartitions', {
   region: Type.String(),
   held: Type.String({
     description:
-      'One digit for each of the 1,024 partitions: 1 if this node serves the partition locally, otherwise 0.',
+      'One digit for each of the 1,024 partitions: 1 if this node serves the partition locally, otherwise 0. In an eventual namespace, only the deciding replica of each region does.',
   }),
 });
 

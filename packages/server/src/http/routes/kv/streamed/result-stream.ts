@@ -9,7 +9,7 @@ import type { Service } from '../../../../node/service/service.ts';
 import { COMPRESSED_BYTES_MIN } from '../../../codings.ts';
 import type { HttpContext } from '../../../http-context.ts';
 import { binaryText, JsonWriter } from '../../../json/writer.ts';
-import { FORWARDED_HEADER, receiptText, wasForwarded } from '../../../response/envelope.ts';
+import { FORWARDED_HEADER, receiptText } from '../../../response/envelope.ts';
 import { renderProblem } from '../../../response/problem.ts';
 import { commonHeaders, sendBody, sendPart, sendReadResponse } from '../../../response/send.ts';
 import { reportableError } from '../batch-results.ts';
@@ -164,7 +164,7 @@ export class ResultStream {
     let text = ticket ? `,"ticket":"${ticketText(ticket)}"` : '';
     if (!head) return text;
     const { receipt } = head;
-    this.#wasForwarded ||= wasForwarded(receipt);
+    this.#wasForwarded ||= head.isForwarded === true;
     text += hasContext ? ',"context":true' : `,"context":"${head.context}"`;
     if (etag !== undefined) text += `,"etag":"${etag}"`;
     if (receipt.region !== this.#options.service.region) text += `,"region":"${receipt.region}"`;
