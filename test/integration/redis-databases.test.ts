@@ -70,8 +70,9 @@ it('a full restore links the databases of its backup, and a copy under another n
   const backup = `${former.cluster.directory}/backup`;
   await former.meridian(`backup create ${backup}`);
 
-  const { cluster, meridian, redis } = await oneNode();
-  await meridian(`backup restore ${backup} --all --yes`);
+  const { cluster, run, meridian, redis } = await oneNode();
+  const { code, err } = await run(`backup restore ${backup} --all --yes`);
+  expect([code, err.match(/\S+(?= --update --database-of shop)/g)], err).toEqual([0, ['shop-2']]);
   await meridian(`backup restore ${backup} --namespace shop --yes`);
   await meridian(`backup restore ${backup} --namespace shop-1 --as shop-4 --yes`);
   await meridian(`backup restore ${backup} --namespace shop --as copy --yes`);

@@ -195,6 +195,7 @@ describe(`counters, TTLs, hashes and sets that ${RELEASE} wrote`, () => {
   it('come whole out of the backup that the release made', async () => {
     const other = await otherCluster();
     await succeed(['backup', 'restore', `file://${place('backup')}`, '--all', '--yes'], other.cluster.url('sa-1'));
+    await succeed(['upgrade', 'finish', '--adopt-databases'], other.cluster.url('sa-1'));
     expect(await other.shownInAll('kept:')).toEqual(kept);
   });
 

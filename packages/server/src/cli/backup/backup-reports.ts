@@ -7,6 +7,7 @@
 // - *Alternatives* are other command-line options with which the restore can be run.
 
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
+import { adoptionCommand } from '@meridian/core/cluster/definitions/databases';
 import type { Observer, Warning } from '../../restore/contract/dependencies.ts';
 import { type RestoreAlternative, RestoreInterrupted, RestoreRejected } from '../../restore/contract/restore-errors.ts';
 import type { RestoreRisk } from '../../restore/contract/restore-risk.ts';
@@ -112,6 +113,8 @@ export function warningText(warning: Warning): string {
       return warning.which === 'held'
         ? `Keys with a TTL in ${warning.namespaces.join(', ')} are replaced. If they are locks, another client can take them before their holders notice. Stop the holders first, unless they use fencing tokens.`
         : `Keys with a TTL come back in ${warning.namespaces.join(', ')}. If they are locks, they block others until their TTL ends.`;
+    case 'not-adopted':
+      return `If ${warning.namespace} is a numbered Redis database, clients cannot select it until you adopt it: ${adoptionCommand(warning.namespace)}`;
     case 'not-continued':
       return `The data is restored, but a backup that is configured in the cluster file has not resumed: ${warning.problem}`;
   }

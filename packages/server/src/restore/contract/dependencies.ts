@@ -173,6 +173,8 @@ export type Warning =
    * now. `former`: it brings back locks that were held at the time of the backup.
    */
   | { readonly kind: 'locks'; readonly which: 'held' | 'former'; readonly namespaces: readonly string[] }
+  /** The namespace is named like a numbered Redis database of another, but is not linked to it. */
+  | { readonly kind: 'not-adopted'; readonly namespace: string }
   /** The restored cluster could not resume a backup in its cluster file. */
   | { readonly kind: 'not-continued'; readonly problem: string };
 

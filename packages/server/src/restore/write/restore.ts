@@ -87,6 +87,7 @@ export async function restore(plan: RestorePlan, context: RestoreContext): Retur
       if (caveat.namespace === planned.from.name) await context.observer.warn(caveatAfterRestore(caveat));
   }
   if (wanted.kind === 'all') await linkDatabases(plan, context);
+  if (wanted.kind !== 'keys') await warnOfUnadoptedDatabases(plan, context);
   // A region may have become unreachable while the keys were written. The restore is done, even if this query fails.
   const unreachable = await cluster.unreachable().catch(() => []);
   const newlyUnreachable = unreachable.filter((regionOrNode) => !plan.unreachable.includes(regionOrNode));
@@ -116,6 +117,15 @@ async function linkDatabases(
     if (definition.databaseOf === null) await retrying(time, () => cluster.setDatabaseOf(name, null));
     else if (isLinked(definition, definitions.get(owner) ?? {}, number))
       await retrying(time, () => cluster.setDatabaseOf(name, owner));
+  }
+}
+
+async function warnOfUnadoptedDatabases({ namespaces }: RestorePlan, context: RestoreContext): Promise<void> {
+  const settingsOf = (name: string) => retrying(context.time, () => context.cluster.settingsOf(name));
+  for (const { into } of namespaces) {
+    const owner = parseDatabaseName(into)?.owner;
+    if (owner !== undefined && (await settingsOf(into))?.databaseOf === undefined && (await settingsOf(owner)))
+      await context.observer.warn({ kind: 'not-adopted', namespace: into });
   }
 }
 
