@@ -57,7 +57,7 @@ export class SessionClient {
    */
   async #write(key: string, { ids, context }: Seen): Promise<void> {
     const value: SessionValue = { id: `${this.#name}-${this.#count}`, over: ids };
-    await this.#ask('write', key, value, { 'meridian-context': context });
+    await this.#ask('write', key, value, { 'meridian-context': context, 'meridian-overlap': 'keep' });
   }
 
   async #ask(

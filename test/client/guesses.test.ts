@@ -58,10 +58,40 @@ it('deletes by a prefix that ends with a star, also twice', async () => {
 describe('a put in a transaction', () => {
   beforeEach(() => db.put('login', 1, { ttlSeconds: 600 }));
 
-  it('keeps the expiry time that it has read', async () => {
+  it.each([null, 60])('must state the expiry that it has read, with the default TTL %s', async (defaultTtlSeconds) => {
+    await node.putNamespace('exact', { mode: 'strong', defaultTtlSeconds });
+    const selling = db.transaction(async (tx) => tx.put('login', (await tx.get<number>('login'))! + 1));
+    await expect(selling).rejects.toMatchObject({
+      code: 'INVALID_PARAMETER',
+      detail: expect.stringContaining('keepTtl'),
+    });
+    expect((await db.get('login'))?.value).toBe(1);
+  });
+
+  it('keeps no expiry with keepTtl, and gives only a missing key the TTL', async () => {
+    await db.put('lasting', 1);
+    await db.transaction(async (tx) => {
+      await tx.getMany(['lasting', 'missing']);
+      for (const key of ['lasting', 'missing']) tx.put(key, 2, { keepTtl: true, ttlSeconds: 60 });
+    });
+    expect(await db.getMany(['lasting', 'missing'])).toMatchObject([
+      { expiresAt: null },
+      { expiresAt: expect.any(String) },
+    ]);
+  });
+
+  it.each(['unread', 'merged'])('cannot keep the expiry of a key that is %s', async (how) => {
+    const keeping = db.transaction(async (tx) => {
+      if (how === 'merged') tx.merge('login', { n: await tx.get('login') }, { ttlSeconds: 5 });
+      tx.put('login', 2, { keepTtl: true });
+    });
+    await expect(keeping).rejects.toMatchObject({ figures: { parameter: 'keepTtl' } });
+  });
+
+  it('keeps the expiry time that it has read, if it is asked to', async () => {
     const { expiresAt } = (await db.get('login'))!;
     await db.transaction(async (tx) => {
-      for (const _twice of [1, 2]) tx.put('login', (await tx.get<number>('login'))! + 1);
+      for (const _twice of [1, 2]) tx.put('login', (await tx.get<number>('login'))! + 1, { keepTtl: true });
     });
     expect(await db.get('login')).toMatchObject({ value: 3, expiresAt });
   });
@@ -80,7 +110,7 @@ describe('a put in a transaction', () => {
     await db.transaction(async (tx) => {
       const visits = (await tx.get<number>('login')) ?? 100;
       await node.simulated.onCluster(({ time }) => time.sleep(2_000));
-      tx.put('login', visits + 1);
+      tx.put('login', visits + 1, { keepTtl: true });
     });
     expect(await db.get('login')).toMatchObject({ value: 101, expiresAt: null });
   });

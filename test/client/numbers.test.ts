@@ -59,11 +59,6 @@ describe('a long decimal', () => {
       (client, key) => client.transaction(async (tx) => tx.put(key, rename(await tx.get(key)))),
     ],
     [
-      'a put with the result of get',
-      'default',
-      (client, key) => client.get<Fields>(key).then((entry) => client.put(key, rename(entry?.value), entry)),
-    ],
-    [
       'a put with the result of read',
       'default',
       (client, key) => client.read<Fields>(key).then((found) => client.put(key, rename(found.entry?.value), found)),

@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 
 async function putSiblings(...values: unknown[]): Promise<void> {
-  for (const value of values) await client.put('k', value, { context: '' });
+  for (const value of values) await client.put('k', value, { context: '', overlap: 'keep' });
 }
 
 async function storedValues(): Promise<unknown[]> {
@@ -64,6 +64,12 @@ it.each<[string, UpdateOptions<Fields>]>([
   expect([(await node.values()).size, (await node.values('latest')).size]).toEqual([0, 0]);
 });
 
+it('rejects a merge function under last writer wins, which would never call it', async () => {
+  const updating = client.update('k', setB, { ...COMBINED, namespace: 'latest' });
+  await expect(updating).rejects.toMatchObject({ code: 'INVALID_PARAMETER', detail: expect.stringContaining('`lww`') });
+  expect(await client.get('k', { namespace: 'latest' })).toBeUndefined();
+});
+
 describe('of a key with siblings', () => {
   it('combines them with a function', async () => {
     await putSiblings({ tea: 1 }, { jam: 1 });
@@ -84,10 +90,10 @@ describe('of a key with siblings', () => {
     },
   );
 
-  it('counts equal ones as one', async () => {
-    await putSiblings({ a: 1, c: 1 }, { c: 1, a: 1 });
-    await client.update('k', setB, { whole: true });
-    expect(await storedValues()).toEqual([{ a: 1, b: 2, c: 1 }]);
+  it('reports equal ones too, because each may have added the same amount', async () => {
+    await putSiblings({ count: 6 }, { count: 6 });
+    await expect(client.update('k', setB, { whole: true })).rejects.toMatchObject({ code: 'UNRESOLVED_CONFLICT' });
+    expect(await storedValues()).toEqual([{ count: 6 }, { count: 6 }]);
   });
 
   it('changes a field that is not in conflict in all of them', async () => {

@@ -192,16 +192,21 @@ function onAnyKey(op: string, fields: (scope: Scope, key: string) => object): Op
 }
 
 const withContext = (scope: Scope, key: string) => ({ context: options.context(scope, key, 0.4) });
-const BATCH_OPERATIONS: readonly OperationSource[] = [
+const withOverlap = (scope: Scope, key: string) => {
+  const { context } = withContext(scope, key);
+  return { context, overlap: scope.draws.maybe(context === undefined ? 0.02 : 0.6, values.OVERLAPS) };
+};
+const operationsWith = (seen: (scope: Scope, key: string) => object): readonly OperationSource[] => [
   onAnyKey('get', () => ({})),
-  onAnyKey('put', (scope, key) => ({ ...options.envelope(scope, key), ...withContext(scope, key) })),
-  onAnyKey('delete', withContext),
+  onAnyKey('put', (scope, key) => ({ ...options.envelope(scope, key), ...seen(scope, key) })),
+  onAnyKey('delete', seen),
   ...options.EDITS.map(
     ({ op, suits, draw }): OperationSource =>
       (scope) => ({ op, key: drawKey(scope, suits), ...draw(scope) }),
   ),
 ];
-const TRANSACTION_OPERATIONS = [...BATCH_OPERATIONS, onAnyKey('check', withContext)];
+const BATCH_OPERATIONS = operationsWith(withOverlap);
+const TRANSACTION_OPERATIONS = [...operationsWith(withContext), onAnyKey('check', withContext)];
 
 /** A long list has one drawn operation, because among hundreds one would always be invalid. */
 function drawOperations(scope: Scope, sources: readonly OperationSource[], more: (one: Operation) => object) {

@@ -64,7 +64,7 @@ describe('a client of several nodes', () => {
 
   it('never repeats a write without an idempotency key, and reports that it may have been applied', async () => {
     for (const namespace of ['exact', 'default']) {
-      const written = new MeridianClient({ endpoints, namespace }).put('once', 1, { context: '' });
+      const written = new MeridianClient({ endpoints, namespace }).put('once', 1, { context: '', overlap: 'keep' });
       await expect(written).rejects.toMatchObject({ wasSent: true, endpoint: endpoints[0] });
       const found = await cluster.client('us-1', { namespace }).get('once');
       expect(found).toMatchObject({ value: 1, conflict: false });
@@ -75,9 +75,9 @@ describe('a client of several nodes', () => {
   it('changes what it has read, and loses nothing that it was not shown', async () => {
     const client = cluster.client('us-1');
     await client.put('basket', ['bread'], { context: '' });
-    await client.put('basket', ['cheese'], { context: '' });
-    const entry = await client.get<string[]>('basket');
-    await client.put('basket', [...(entry?.value ?? []), 'milk'], entry);
+    await client.put('basket', ['cheese'], { context: '', overlap: 'keep' });
+    const found = await client.read<string[]>('basket');
+    await client.put('basket', [...(found.entry?.value ?? []), 'milk'], found);
     const values = async () => (await client.get('basket'))?.siblings?.map(({ value }) => value);
     expect(await values()).toEqual([['cheese', 'milk'], ['bread']]);
     const addingEggs = client.update<string[]>('basket', (items = []) => [...items, 'eggs'], { whole: true });

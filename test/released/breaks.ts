@@ -55,6 +55,21 @@ export const BREAKS: readonly Break[] = [
       changelog: 'at most 260 characters',
     }),
   ),
+  ...[
+    'sees concurrent values, and resolves them',
+    'brings a hidden value back',
+    'deletes only what the context in its body has seen',
+    'lists only the keys with conflicts',
+  ].map((difference): Break => ({ pin: 'HTTP program', difference, changelog: 'a context is a condition' })),
+  ...(['client program', "client program with the release's client"] as const).flatMap((pin) =>
+    [
+      'resolves concurrent values',
+      'guards values in namespaces',
+      'learns of a delete that has lost',
+      'merges siblings in an update',
+    ].map((difference): Break => ({ pin, difference, changelog: 'a context is a condition' })),
+  ),
+  { pin: 'client program', difference: 'writes back what it read', changelog: 'reject the result of `get`' },
 ];
 
 export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;

@@ -129,7 +129,8 @@ export class Load {
     try {
       const response = await ask(this.#url(region, key, level), {
         method: value === null ? 'DELETE' : 'PUT',
-        headers: { 'meridian-context': context, 'meridian-receipt': '1' },
+        // These writers race for a few keys on purpose.
+        headers: { 'meridian-context': context, 'meridian-overlap': 'keep', 'meridian-receipt': '1' },
         ...(value === null ? {} : { body: { value } }),
       });
       this.#recordOutcome(attempt, response);

@@ -48,6 +48,7 @@ const OPTIONS: Arguments = {
     orNone(FLAG, null),
     'create',
     'whole',
+    'keepTtl',
     'reverse',
     'values',
     'conflicts',
@@ -242,6 +243,9 @@ async function call(method: string, given: readonly unknown[]): Promise<unknown>
     return new MeridianClient(Object.assign(given[0] as object, ENDPOINT, { ...(given[0] as object) }) as never).get(
       'k',
     );
+  // `keepTtl` needs to know the key's expiry, and that of a deleted key takes no read.
+  if (method === 'tx.put' && Object(given[2]).keepTtl)
+    return client.transaction?.((tx: Untyped) => [tx.delete?.(given[0]), tx.put?.(...given)]);
   if (method.startsWith('tx.')) return client.transaction?.((tx: Untyped) => tx[method.slice(3)]?.(...given));
   const result = client[method]?.(...given);
   return method === 'list' || method === 'watch' ? (result as AsyncIterator<unknown>).next() : result;

@@ -14,7 +14,12 @@ const path = { key: 'cart/ü 7?' };
 const first = (await api.putValue({ path, body: { value: ['tea'], ttl: 60 }, throwOnError })).data;
 equal(first.key, path.key);
 for (const value of ['milk', 'bread'])
-  await api.putValue({ path, body: { value }, headers: { 'Meridian-Context': first.context }, throwOnError });
+  await api.putValue({
+    path,
+    body: { value, ttl: 60 },
+    headers: { 'Meridian-Context': first.context, 'Meridian-Overlap': 'keep' },
+    throwOnError,
+  });
 const cart = await api.getValue({ path, query: { consistency: 'quorum', raw: false }, throwOnError });
 deepEqual(cart.data.siblings?.map(({ value }) => value).sort(), ['bread', 'milk']);
 const sum = await api.patchValue({ path: { key: 'visits' }, body: { increment: 2.5 }, throwOnError });

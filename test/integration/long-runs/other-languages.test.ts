@@ -148,7 +148,7 @@ describe.each([
     const client = direct('eventual');
     await client.put(key, 10, { ttlSeconds: 7_200 });
     const expiresAt = (await client.get(key))?.expiresAt;
-    await client.put(key, 20, { ttlSeconds: 3_600, context: '' });
+    await client.put(key, 20, { ttlSeconds: 3_600, context: '', overlap: 'keep' });
     expect(await call('eventual', 'update')).toEqual(['UNRESOLVED_CONFLICT']);
     expect(await call('eventual', 'update', { merge: true })).toEqual([31]);
     expect(await client.get(key)).toMatchObject({ value: 31, conflict: false, expiresAt });

@@ -183,7 +183,7 @@ exempt:
     - server/src/restore/compare/compare-reads.ts
   names of the HTTP API, such as the figures of an error:
     - server/src/cli/input/json-object.ts
-    - server/src/cli/transfer/send-creates.ts
+    - server/src/cli/transfer/send-singly.ts
     - server/src/cli/transfer/value-texts.ts
     - server/src/http/json/reader.ts
     - server/src/node/cluster/responses.ts

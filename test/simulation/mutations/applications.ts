@@ -31,7 +31,7 @@ export const APPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/core/src/record/write/record-writer.ts',
-        find: 'context && value.body && this.#isDeletedSince(context)',
+        find: 'context && value.body && this.isDeletedSince(context)',
         replacement: 'false',
       },
     ],
@@ -50,7 +50,13 @@ export const APPLICATION_MUTATIONS: Readonly<Record<string, Mutation>> = {
   },
   'update-drops-siblings': {
     rule: 'an update discards no concurrent value',
-    edits: [{ file: 'packages/client/src/calls/update.ts', find: 'siblings.every(isWinner)', replacement: 'true' }],
+    edits: [
+      {
+        file: 'packages/client/src/calls/update.ts',
+        find: "if (typeof merge !== 'function') throw errors.unresolvedConflict(this.#key, siblings);",
+        replacement: "if (typeof merge !== 'function') return siblings[0]?.value as Value;",
+      },
+    ],
     foundBy: seeds('client+plain'),
   },
 };

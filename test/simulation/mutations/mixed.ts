@@ -280,8 +280,52 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('updates', 'updateSurvivesRestartOfItsNode'),
   },
+  'context-is-no-condition': {
+    rule: 'a write with a context is rejected after a write in its region, unless it asks to keep both',
+    edits: [
+      {
+        file: 'packages/server/src/node/kv/context-rules.ts',
+        find: "kind === 'edit' || areInForce(upgrade) ?",
+        replacement: "kind === 'edit' ?",
+      },
+    ],
+    foundBy: seeds('mixed+usual-faults+long-splits'),
+  },
+  'context-rejects-every-write': {
+    rule: "by default, neither an increment nor another region's write rejects a write with a context",
+    edits: [
+      {
+        file: 'packages/server/src/node/kv/context-rules.ts',
+        find: "? 'region' :",
+        replacement: "? 'all' :",
+      },
+    ],
+    foundBy: seeds('mixed+usual-faults+long-splits'),
+  },
+  'put-guesses-expiry': {
+    rule: 'a put with the context of a value that expires must state its expiry',
+    edits: [
+      {
+        file: 'packages/server/src/node/kv/context-rules.ts',
+        find: 'seenMs === undefined ||',
+        replacement: 'seenMs !== 0 ||',
+      },
+    ],
+    foundBy: seeds('mixed+usual-faults+long-splits'),
+  },
+  'expired-key-asks-for-expiry': {
+    rule: 'a read of an expired key has no expiry',
+    edits: [
+      {
+        file: 'packages/server/src/node/kv/result-heads.ts',
+        find: ': contextOfAbsentKey(record)',
+        replacement: ': contextOfWholeRecord(record)',
+      },
+    ],
+    foundBy: seeds('mixed+usual-faults+long-splits'),
+  },
   'put-refuses-overlap-unasked': {
-    rule: 'a write with an old context is rejected only if its client has asked for that',
+    rule: 'a write that asks to keep overlapping writes is not rejected for them',
     edits: [
       {
         file: 'packages/server/src/node/store/writes/next-record.ts',

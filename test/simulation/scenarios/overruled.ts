@@ -91,7 +91,7 @@ export function searchForConflictsEndsItsPages(): Promise<void> {
       await Promise.all(Array.from({ length: 1_000 }, (_none, at) => cluster.put('us-1', `k${thousands}-${at}`, '')));
     for (const key of ['a', 'z']) {
       const { context } = (await cluster.put('us-1', key, 'first')).head;
-      for (const value of ['one', 'other']) await cluster.put('us-1', key, value, { context });
+      for (const value of ['one', 'other']) await cluster.put('us-1', key, value, { context, rejectsOverlap: false });
     }
     const first = await conflictsIn(cluster, 'default');
     deepStrictEqual(first.keys, ['a'], 'one page has searched the whole namespace');

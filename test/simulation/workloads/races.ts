@@ -44,9 +44,9 @@ function readAndMerge(rejectsOverlap: 'region' | 'all'): Way {
 }
 
 const WAYS: Readonly<Record<string, Way>> = {
-  put: readAndPut,
-  'put unless it overlaps': (service, namespace, key, field, options) =>
-    readAndPut(service, namespace, key, field, { ...options, rejectsOverlap: 'region' }),
+  put: (service, namespace, key, field, options) =>
+    readAndPut(service, namespace, key, field, { ...options, rejectsOverlap: false }),
+  'put unless it overlaps': readAndPut,
   'put in its turn': (service, namespace, key, field, options) =>
     readAndPut(service, namespace, key, field, { ...options, reservationName: field }),
   update: ({ keyValues }, namespace, key, field, options) => {

@@ -4,7 +4,7 @@ import type { WriteConditions } from './conditions.ts';
 import type { Schema } from './standard-schema.ts';
 import type { ClientCertificate } from './tls-options.ts';
 import type { Token } from './token.ts';
-import type { Level, Receipt } from './types.ts';
+import type { Level, Overlap, Receipt } from './types.ts';
 
 export interface ClientOptions {
   /** The URL of any node, such as `http://127.0.0.1:8001`. */
@@ -117,27 +117,27 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   /** When the value expires; `null`: never. Ignored if `ttlSeconds` is set. */
   readonly expiresAt?: string | null | undefined;
   /**
-   * The `context` of your last read or write. This write replaces only the versions that the context covers, and
-   * keeps others as siblings of the new value. In a strong namespace, the write fails with CONDITION_FAILED if
-   * there are other versions. In any namespace, a put fails so if the value that was read has been deleted.
-   * An empty context means that no value was read.
+   * The `context` of your last read or write. The write fails with CONDITION_FAILED if the key was written since: in a
+   * strong namespace by anybody, and otherwise as `overlap` says. It replaces only the versions that the context covers, so
+   * those of other regions become siblings. An empty context means that no value was read.
+   * If the value that was read expires, a put needs `expiresAt` or `ttlSeconds` too, unless the namespace has a default TTL.
    */
   readonly context?: string | undefined;
   /**
    * What happens if the key was written since the read that returned `context`.
-   * - `keep` (default): an eventual namespace keeps both values.
-   * - `refuse`: the write fails with CONDITION_FAILED if the region of this write has put or deleted the key or merged
+   * - `refuse` (default): the write fails with CONDITION_FAILED if the region of this write has put or deleted the key or merged
    *   fields into it, or if the key has expired and been recreated. A put also fails if that region has shortened the TTL.
    * - `refuse-region`: the same, for a put or a delete.
    * - `refuse-all`: it fails after any write, from any region, that has reached the node.
+   * - `keep`: an eventual namespace keeps both values. A put still fails if the value that was read has been deleted.
    */
-  readonly overlap?: 'keep' | 'refuse' | 'refuse-region' | 'refuse-all' | undefined;
+  readonly overlap?: Overlap | undefined;
 }
 
 /**
- * An entry that `get` returned can be passed as these options, as in `put(key, newValue, entry)`. The write then
- * replaces the entry's `value`, and keeps its media type and expiry. If the entry has `siblings` (concurrent values),
- * only the first is replaced, which is the one that `get` returned as `value`.
+ * The result of `read` can be passed as these options, as in `put(key, newValue, found)`. The write then replaces the
+ * entry's `value`, and keeps its media type and expiry. If the entry has `siblings` (concurrent values), only the first
+ * is replaced, which is that `value`. The result of `get` is rejected, because a missing key has none.
  */
 export interface PutOptions extends WriteOptions, WithSchema {
   /** The media type of a value that is text, or base64 with `encoding`. Without it, the value is JSON. */
@@ -194,7 +194,7 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
   readonly schema?: Schema<unknown, Value> | undefined;
   /**
    * In an eventual namespace, this or `merge` must say what happens if two regions update the key at once. With `true`,
-   * both values are kept as siblings, and the next update fails with UNRESOLVED_CONFLICT if they differ.
+   * both values are kept as siblings, and the next update fails with UNRESOLVED_CONFLICT, even if they are equal.
    */
   readonly whole?: boolean | undefined;
   /**
@@ -210,7 +210,8 @@ export interface UpdateOptions<Value> extends RequestOptions, Pick<WriteOptions,
    * - `'fields'`: only the changed fields of an object are written, so changes of different fields are all kept. A change
    *   of a field that is in conflict fails with UNRESOLVED_CONFLICT.
    * - A function: the whole value is written, and the next update passes the concurrent values (siblings) to this
-   *   function, which combines them. The first is the winner, which `get` returns as `value`.
+   *   function, which combines them. The first is the winner, which `get` returns as `value`. Last writer wins keeps no
+   *   siblings, and rejects a function.
    */
   readonly merge?: 'fields' | ((values: readonly Value[]) => Value | Promise<Value>) | undefined;
 }

@@ -55,7 +55,13 @@ export interface TransactionOptions extends Omit<TransactOptions, 'forUpdate'> {
 }
 
 type Ttl = 'ttlSeconds' | 'ttl';
-export type TransactionPutOptions = Pick<PutOptions, Ttl | 'expiresAt' | 'contentType' | 'encoding'>;
+export interface TransactionPutOptions extends Pick<PutOptions, Ttl | 'expiresAt' | 'contentType' | 'encoding'> {
+  /**
+   * Keeps the expiry of the value that the transaction has read or put, also if that never expires. If the key has no
+   * value, `ttlSeconds` or `expiresAt` applies, or else the namespace's default.
+   */
+  readonly keepTtl?: boolean | undefined;
+}
 export type TransactionIncrementOptions = Pick<IncrementOptions, Ttl | 'min' | 'max'>;
 export type TransactionMergeOptions = Pick<MergeOptions, Ttl | 'create'>;
 
@@ -73,7 +79,11 @@ export interface Transaction {
   get<Value = unknown>(key: string): Promise<Value | undefined>;
   /** Like `get`, for several keys in one request. */
   getMany<Value = unknown>(keys: readonly string[]): Promise<(Value | undefined)[]>;
-  /** Replaces the value, its media type and its TTL, like `client.put`. */
+  /**
+   * Replaces the value, its media type and its TTL, like `client.put`.
+   * @throws MeridianRequestError INVALID_PARAMETER if the transaction has read a value that expires, and the options have
+   * none of `keepTtl`, `ttlSeconds` and `expiresAt`
+   */
   put<Value = unknown>(key: string, value: Value, options?: TransactionPutOptions): void;
   delete(key: string): void;
   /**

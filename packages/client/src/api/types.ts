@@ -117,6 +117,9 @@ export interface ReadEntry<Value = unknown> extends Entry<Value> {
   readonly head: ValueHead;
 }
 
+/** What happens to a write with a context, if the key was written since the read. See `WriteOptions.overlap`. */
+export type Overlap = 'keep' | 'refuse' | 'refuse-region' | 'refuse-all';
+
 /** The result of a read, even for a key without a live value. */
 export interface Finding<Value = unknown> {
   /** `undefined` if the key has no live value. */
@@ -243,10 +246,11 @@ export type BatchOperation =
       /** When the value expires. Ignored if `ttl` is set. */
       readonly expiresAt?: string | null;
       readonly context?: string;
+      readonly overlap?: Overlap;
       /** The siblings of a conflict that was read. If given, only the winner is replaced. */
       readonly siblings?: readonly SiblingSeen[];
     }
-  | { readonly op: 'delete'; readonly key: string; readonly context?: string }
+  | { readonly op: 'delete'; readonly key: string; readonly context?: string; readonly overlap?: Overlap }
   | {
       readonly op: 'increment';
       readonly key: string;

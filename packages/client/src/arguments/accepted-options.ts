@@ -150,6 +150,7 @@ export const TRANSACTION_PUT = namesOf<Transactions.TransactionPutOptions>({
   ...ttlFields,
   ...mediaFields,
   expiresAt: true,
+  keepTtl: true,
 });
 export const TRANSACTION_INCREMENT = namesOf<Transactions.TransactionIncrementOptions>({
   ...ttlFields,

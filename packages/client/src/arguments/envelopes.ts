@@ -16,6 +16,7 @@ import {
   jsonText,
 } from './json-text.ts';
 import { plainOptions } from './option-validators.ts';
+import { rejectContextOfMissingKey } from './read-results.ts';
 import { HEADER, invalidArgumentError, validateArgument } from './validators.ts';
 import { contextOfWinner } from './values.ts';
 
@@ -102,6 +103,7 @@ export function operationText(given: BatchOperation, digits?: Digits): Json {
       ...editFields({ ...others, ttl: ttlOf(plainOptions(operation, EDIT_OPTIONS)) }, operation.op === 'merge', digits),
     });
   }
+  if (operation.op === 'put' || operation.op === 'delete') rejectContextOfMissingKey(operation);
   if (operation.op !== 'put') return argumentText('operations', operation);
   const { value, encoding, contentType, ttl, ttlSeconds, expiresAt, context, siblings, ...others } = operation;
   const options: PutOptions = plainOptions(

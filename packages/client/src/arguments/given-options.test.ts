@@ -148,11 +148,11 @@ describe('an option that nobody knows', () => {
 
   it('is no field of a result that is passed back, and no option that is undefined', async () => {
     const [finding, written] = [await client.read('k'), await client.put('k', 1)];
-    for (const options of [finding, finding.entry, finding.head, written, { nx: undefined }, null]) {
+    for (const options of [finding, finding.head, written, { nx: undefined }, null]) {
       await call('put', 'k', 2, options);
       await call('delete', 'k', options);
     }
-    expect(sent).toHaveLength(14);
+    expect(sent).toHaveLength(12);
   });
 });
 

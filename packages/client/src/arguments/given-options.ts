@@ -2,6 +2,7 @@
 
 import type { Accepted } from './accepted-options.ts';
 import { plainOptions } from './option-validators.ts';
+import { rejectContextOfMissingKey, rejectOptionalEntry, withReadValue } from './read-results.ts';
 import { invalidArgumentError, isRecord } from './validators.ts';
 
 type GivenOptions = Readonly<Record<string, unknown>>;
@@ -49,6 +50,9 @@ const RESULT_FIELDS: ReadonlySet<string> = new Set([
 /** `keys.map(client.get, client)` passes an index as the options, and in these calls a number can mean nothing else. */
 const METHODS_FOR_MAP: ReadonlySet<string> = new Set(['get', 'read', 'getRaw', 'delete', 'tx.get', 'tx.delete']);
 
+/** The calls that replace what their context names, and so depend on it. */
+const REPLACING_METHODS: ReadonlySet<string> = new Set(['put', 'putText', 'putRaw', 'delete', 'merge']);
+
 /**
  * Validates a call's options, which no compiler has checked in plain JavaScript, and returns a validated copy, made
  * by `plainOptions`. Translates other clients' TTL options.
@@ -71,21 +75,23 @@ export function validateOptions<Options extends object>(
   const names: readonly string[] = accepted;
   const areAllAccepted = Object.keys(given).every((name) => names.includes(name));
   const options = plainOptions(areAllAccepted ? given : withoutUnknownOptions(method, given, names), accepted);
+  if (REPLACING_METHODS.has(method)) rejectContextOfMissingKey(options);
   // Copies the internal options that only the client itself and the CLI pass. Their keys are symbols.
   for (const symbol of Object.getOwnPropertySymbols(given)) options[symbol] = Reflect.get(given, symbol);
   return options as Options;
 }
 
 function withoutUnknownOptions(method: string, given: GivenOptions, names: readonly string[]): GivenOptions {
+  if (names.includes('context')) rejectOptionalEntry(method, given);
   const options = withOwnTtl(given, names);
   const isResult = isResultOfCall(options, names);
   for (const [name, value] of Object.entries(options))
     if (value !== undefined && !names.includes(name) && !(isResult && RESULT_FIELDS.has(name)))
       throw invalidArgumentError(name, `\`${method}\` has no option \`${name}\`. ${listOf(names)}`);
-  return options;
+  return method.startsWith('put') ? withReadValue(options) : options;
 }
 
-/** As in `put(key, value, entry)`. In options written by hand, a `version` or an `expiresAt` is meant to have an effect. */
+/** As in `put(key, value, await read(key))`. In options written by hand, a `version` or an `expiresAt` is meant to have an effect. */
 function isResultOfCall(options: GivenOptions, names: readonly string[]): boolean {
   if ('value' in options && 'time' in options) return true;
   const hasContext = names.includes('context') && (options.context ?? options.valueContext) !== undefined;

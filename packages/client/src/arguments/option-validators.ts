@@ -72,6 +72,7 @@ const KINDS = {
   ttlSeconds: TTL,
   ttl: TTL,
   expiresAt: TIME,
+  keepTtl: optional(BOOLEAN),
   contentType: optional(TEXT),
   encoding: optional(TEXT),
   context: HEADER,

@@ -3,7 +3,6 @@
 import { COLLECTION_MEDIA, valueForm } from '../../../core/src/base/media-types.ts';
 import type { ValueSeen } from '../api/types.ts';
 import { TextDecoder } from '../runtime/platform.ts';
-import { invalidArgumentError } from './validators.ts';
 
 /** The text of a text value. `undefined` for JSON and other bytes. */
 export function textOf({ value, encoding, contentType }: Partial<ValueSeen>): string | undefined {
@@ -48,13 +47,4 @@ interface WithContexts {
  */
 export function contextOfWinner(entry: WithContexts | undefined): string | undefined {
   return entry?.siblings?.[0]?.valueContext ?? entry?.valueContext;
-}
-
-/** In `{ context: entry?.context }`, a read that found nothing must not turn into a write that replaces any value. */
-export function rejectContextOfMissingKey(options: object): void {
-  if ('context' in options && !('ifMatch' in options || 'ifNoneMatch' in options))
-    throw invalidArgumentError(
-      'context',
-      '`context` is undefined, so this write would replace whatever others have written since your read. Use `update`, or the `context` from `read`, which a missing key has too. To replace any value, leave the option out.',
-    );
 }

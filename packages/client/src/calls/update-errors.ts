@@ -19,11 +19,11 @@ export function twoChoices(key: string): MeridianRequestError {
   return invalidUse(key, "`whole: true` contradicts `merge: 'fields'`.", 'Pass one of them.');
 }
 
-export function wholeUnderLww(key: string): MeridianRequestError {
+export function siblingsUnderLww(key: string, option: string): MeridianRequestError {
   return invalidUse(
     key,
-    'This namespace keeps only the last of concurrent values (`lww`), so `whole: true` cannot keep them all.',
-    "Use `merge: 'fields'`, or a namespace that keeps siblings or is strong.",
+    `This namespace keeps only the last of concurrent values (\`lww\`), so ${option} would never get the others.`,
+    "Use `merge: 'fields'`, or a namespace that keeps siblings or is strong. To let the later region win, `put` with the result of `read`.",
   );
 }
 

@@ -7,7 +7,7 @@
 //
 // In an eventual namespace, the caller chooses what a race between regions means. With `merge: 'fields'`, the write is a
 // *field merge*, which sends only the changed fields. Otherwise it is a put, which replaces all siblings, so these must
-// be equal, or combined by the function `merge`.
+// be combined by the function `merge`. Even equal ones: two regions may each have added one to the same number.
 //
 // After repeated conflicts, the update takes a reservation (the option `RESERVATION`): a place in the key's queue at a node,
 // which makes other writers wait between this update's read and its write.
@@ -22,14 +22,7 @@ import { isRefusalOfContent, OPTIMISTIC_READ, type WithOptimisticRead } from '..
 import { RESERVATION, type WithReservation } from '../requests/reservations.ts';
 import { randomHex } from '../runtime/runtimes.ts';
 import { pause } from '../runtime/timers.ts';
-import {
-  changesBetween,
-  type FieldChanges,
-  type Fields,
-  isSame,
-  overwritesSibling,
-  storedFields,
-} from './changed-fields.ts';
+import { changesBetween, type FieldChanges, type Fields, overwritesSibling, storedFields } from './changed-fields.ts';
 import type { RetryQueue } from './retry-queue.ts';
 import * as errors from './update-errors.ts';
 
@@ -222,7 +215,8 @@ class Update<Value> {
     const key = this.#key;
     if (!merge && !whole) throw errors.needsChoice(key);
     if (merge === 'fields' && whole) throw errors.twoChoices(key);
-    if (!merge && conflict === 'lww') throw errors.wholeUnderLww(key);
+    if (merge !== 'fields' && conflict === 'lww')
+      throw errors.siblingsUnderLww(key, merge ? 'a function as `merge`' : '`whole: true`');
     if (merge !== 'fields' && create === false) throw errors.createNeedsFields(key);
     if (merge === 'fields' && (expiresAt !== undefined || (contentType ?? encoding) !== undefined))
       throw errors.notByFields(key, 'set `expiresAt` or `contentType`');
@@ -232,13 +226,7 @@ class Update<Value> {
 
   async #combine(siblings: readonly SiblingSeen<Value>[]): Promise<Value> {
     const { merge } = this.#options;
-    const [winner] = siblings as [SiblingSeen<Value>];
-    if (typeof merge !== 'function') {
-      const isWinner = ({ value, contentType }: SiblingSeen): boolean =>
-        contentType === winner.contentType && isSame(value, winner.value);
-      if (siblings.every(isWinner)) return winner.value;
-      throw errors.unresolvedConflict(this.#key, siblings);
-    }
+    if (typeof merge !== 'function') throw errors.unresolvedConflict(this.#key, siblings);
     const merged = await merge(siblings.map(({ value }) => value));
     // The callback would take `undefined` for a missing key, and its result would then replace all siblings.
     if (merged === undefined) throw errors.mergedToUndefined(this.#key);

@@ -4,6 +4,7 @@
 
 import type { Entry, ValueSeen } from '../api/types.ts';
 import type { KeyEvent, MirrorOptions, PutEvent, WatchEvent, Watched } from '../api/watch-types.ts';
+import { MIRRORED_ENTRIES } from '../arguments/read-results.ts';
 import { invalidArgumentError } from '../arguments/validators.ts';
 import type { Requests } from '../requests/requests.ts';
 import { warnOnce } from '../runtime/warn-once.ts';
@@ -122,14 +123,20 @@ class WatchingMirror<Value> implements Mirror<Value> {
   }
 
   get(key: string): Value | undefined {
-    return this.entry(key)?.value;
+    return this.#liveEntry(key)?.value;
   }
 
   has(key: string): boolean {
-    return this.entry(key) !== undefined;
+    return this.#liveEntry(key) !== undefined;
   }
 
   entry(key: string): Entry<Value> | undefined {
+    const entry = this.#liveEntry(key);
+    if (entry) MIRRORED_ENTRIES.add(entry);
+    return entry;
+  }
+
+  #liveEntry(key: string): Entry<Value> | undefined {
     const mirrored = this.#entriesByKey.get(key);
     if (!mirrored && !this.#isWatched(key))
       throw invalidArgumentError('key', 'The mirror does not watch this key. Pass the full key, including the prefix.');
@@ -144,7 +151,7 @@ class WatchingMirror<Value> implements Mirror<Value> {
 
   *entries(): IterableIterator<readonly [key: string, value: Value]> {
     for (const key of this.#entriesByKey.keys()) {
-      const entry = this.entry(key);
+      const entry = this.#liveEntry(key);
       if (entry) yield [key, entry.value];
     }
   }

@@ -20,7 +20,7 @@ import { useKey } from './use-key.ts';
 import { useWrite } from './use-write.ts';
 import { mediaTypeOf, storedBytesOf } from './value-text.ts';
 
-/** With a context alone, an eventual namespace would accept the write, and replace a newer TTL or, under `lww`, a newer value. */
+/** With a context alone, an eventual namespace would accept the write after one from another region, and under `lww` replace it. */
 const IF_UNCHANGED = { overlap: 'refuse-all' } as const;
 const EXPIRED_TEXT =
   'This value expired after you opened it, so nothing was saved. To keep your text, copy it, cancel, and write the key again.';

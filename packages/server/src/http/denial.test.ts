@@ -129,7 +129,8 @@ async function fill(service: Service) {
   };
   const held = { default: await heldIn('default'), vault: await heldIn('vault') };
   // Neither write has seen the other, so one of them goes to the ledger.
-  for (const _write of [1, 2]) await service.keyValues.put('hidden', 'hidden-key', value, '', options);
+  for (const _write of [1, 2])
+    await service.keyValues.put('hidden', 'hidden-key', value, '', { ...options, rejectsOverlap: false });
   const { items } = await service.ledger.list('hidden', 'hidden-key', options);
   await service.access.putRole('hidden', [], options);
   const { token } = await service.access.createToken('hidden', ['hidden'], null, options);

@@ -203,7 +203,8 @@ export class Keyspace {
 
   /** Returns whether the key had a value. With a `context`, later writes by other clients are kept. */
   async delete(key: string, context?: string): Promise<boolean> {
-    return (await this.service.keyValues.delete(this.name, key, context, this.options)).existed;
+    const options = context === undefined ? this.options : ({ ...this.options, rejectsOverlap: false } as const);
+    return (await this.service.keyValues.delete(this.name, key, context, options)).existed;
   }
 
   /** Writes distinct keys atomically, and returns for each whether it had a value. */

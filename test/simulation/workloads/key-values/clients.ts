@@ -219,11 +219,13 @@ export class Clients {
     key: string,
     body: string,
     level: Level,
-    given: { context?: string; session?: string; ttlSeconds?: number } = {},
+    given: { context?: string; session?: string; ttlSeconds?: number | null } = {},
   ) {
     const value = { body: encoder.encode(body), contentType: 'text/plain', ttlSeconds: given.ttlSeconds };
+    // These clients make siblings on purpose, which the oracle counts. The mixed workload judges a context as a condition.
+    const options = { ...this.options(level, given.session), rejectsOverlap: false } as const;
     const response = await this.#ask(member, (node) =>
-      node.service.keyValues.put(namespace.name, key, value, given.context, this.options(level, given.session)),
+      node.service.keyValues.put(namespace.name, key, value, given.context, options),
     );
     if (!response) return undefined;
     return {
@@ -285,7 +287,7 @@ export class Clients {
     if (!writer) return;
     const body = this.#newBody();
     const seen = this.#announce(this.#cluster.keyIn(namespace, key), body, read);
-    const done = await this.#put(writer, namespace, key, body, level, { context: read.head.context });
+    const done = await this.#put(writer, namespace, key, body, level, { context: read.head.context, ttlSeconds: null });
     if (done && this.#random.chance(0.5)) await this.#writeAgain(namespace, key, level, done, seen);
   }
 
@@ -307,7 +309,7 @@ export class Clients {
       .filter((write) => covers(vector, write.dot));
     const kept = seen.filter((one) => told.some((write) => write.name === one));
     this.#oracle.announce(this.#cluster.keyIn(namespace, key), body, extraDot ? kept : [...kept, name], extraDot);
-    await this.#put(writer, namespace, key, body, level, { context: response.head.context });
+    await this.#put(writer, namespace, key, body, level, { context: response.head.context, ttlSeconds: null });
   }
 
   /** A context covers the values that were shown, and also tombstones, expired values and values that lost to the last writer. */

@@ -68,7 +68,11 @@ export class EventualJudge {
   async run(namespace: MixedNamespace, operation: Operation, route: Route, mayWrite: boolean): Promise<Verdict> {
     const histories = operation.keys.map((key) => this.historyOf(namespace, key));
     const nowMs = () => this.#timeAt(route.member, histories);
-    const request = new JudgedRequest(operation, route, histories, nowMs, this.#guarded);
+    const request = new JudgedRequest(operation, route, histories, nowMs, this.#guarded, {
+      areRulesInForce:
+        route.member.process?.node.unguardedService.upgrade.status({ requestId: 'judge' }).isFinished ?? false,
+      regionOf: (store) => this.#front.cluster.members.find(({ storeName }) => storeName === store)?.region,
+    });
     const written = mayWrite ? histories : [];
     for (const history of written) {
       history.tell(
@@ -165,7 +169,11 @@ export class EventualJudge {
   #onGlimpse(member: Member, key: RecordKey, held: Uint8Array | undefined): void {
     const history = this.histories.get(key);
     if (!history) return;
-    const moment = { vector: held ? decodeVector(held) : EMPTY_VECTOR, nowMs: this.#timeAt(member, [history]) };
+    const moment = {
+      vector: held ? decodeVector(held) : EMPTY_VECTOR,
+      nowMs: this.#timeAt(member, [history]),
+      region: member.region,
+    };
     for (const request of this.#writers.get(history) ?? []) request.onGlimpse(history.name, moment);
   }
 

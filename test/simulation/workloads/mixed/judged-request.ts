@@ -12,6 +12,7 @@ import { digestOfText, UNKNOWN_DIGEST } from '@meridian/core/record/values/diges
 import { buildFieldPath } from '@meridian/core/record/values/paths';
 import type { KeyReadResult, KeyWriteResult, ListResult } from '@meridian/server/node/service/key-values';
 import { contextIn } from '../../cluster/requests.ts';
+import { type Glimpse, mayBeOverlap, overlookedWrite, type Surroundings } from './context-rules.ts';
 import { type Route, UNKNOWN } from './front.ts';
 import { describeShown, describeVector, type KeyHistory, type KnownWrite, SHOWN } from './key-history.ts';
 import { defaultTtlMsOf } from './namespaces.ts';
@@ -54,7 +55,7 @@ interface Contact {
   /** Its last read. */
   read: Moment | undefined;
   /** What stores held when they updated the key during the request. If it wrote nothing, one of these has decided its reply. */
-  readonly glimpses: Moment[];
+  readonly glimpses: Glimpse[];
   readonly writes: { readonly write: KnownWrite; readonly moment: Moment }[];
 }
 
@@ -68,6 +69,7 @@ export class JudgedRequest implements Listener {
   readonly #contacts = new Map<string, Contact>();
   readonly #nowMs: () => number;
   readonly #guarded: (check: () => void) => void;
+  readonly #surroundings: Surroundings;
   #update: { readonly result: unknown } | undefined;
   readonly #asksMajority: boolean;
   #isOneStep = false;
@@ -79,7 +81,9 @@ export class JudgedRequest implements Listener {
     histories: readonly KeyHistory[],
     nowMs: () => number,
     guarded: (check: () => void) => void,
+    surroundings: Surroundings,
   ) {
+    this.#surroundings = surroundings;
     this.operation = operation;
     this.route = route;
     this.#nowMs = nowMs;
@@ -154,7 +158,7 @@ export class JudgedRequest implements Listener {
     });
   }
 
-  onGlimpse(key: string, moment: Moment): void {
+  onGlimpse(key: string, moment: Glimpse): void {
     this.#contact(key).glimpses.push(moment);
   }
 
@@ -192,6 +196,7 @@ export class JudgedRequest implements Listener {
           `is written by "${this.operation.text}", which should only answer ${describeReply(reply)}`,
         );
       if (this.#update && read) this.#checkCondition(history, read, moment, dot);
+      if (this.#surroundings.areRulesInForce) this.#checkContextRules(history, moment, dot);
       if (before && !read && steps.some(({ kind }) => kind === 'merge' || kind === 'touch'))
         this.#checkMajority(contact, before.vector);
     }
@@ -242,6 +247,18 @@ export class JudgedRequest implements Listener {
       );
   }
 
+  #checkContextRules(history: KeyHistory, moment: Moment, { store }: Dot): void {
+    const { condition, omitsExpiryAfter, text } = this.operation;
+    if (omitsExpiryAfter?.expires) throw history.broken(SHOWN, `is written by "${text}", which leaves its expiry open`);
+    const missed =
+      condition && overlookedWrite(history, contextIn(history.key, condition.token), moment, store, this.#surroundings);
+    if (missed)
+      throw history.broken(
+        SHOWN,
+        `is written by "${text}", which has not seen ${missed.dot.store}:${missed.dot.sequence}`,
+      );
+  }
+
   #checkMajority({ history, confirmed }: Contact, vector: VersionVector): void {
     const missed = lacking(history, confirmed, vector);
     if (missed && history.isJudged)
@@ -273,6 +290,8 @@ export class JudgedRequest implements Listener {
     const contacts = [...this.#contacts.values()];
     const writes = contacts.flatMap((contact) => contact.writes.map(({ write }) => write));
     if (isFailedCondition(reply)) this.#checkFailedCondition();
+    if (reply === '-INVALID_PARAMETER' && this.operation.omitsExpiryAfter?.expires === false)
+      throw contacts[0]!.history.broken(SHOWN, `asks "${this.operation.text}" for an expiry, though none was read`);
     if (isFailure(reply)) {
       const isOneWrite = this.operation.isOneStep || (contacts.length === 1 && !this.operation.isStepwise);
       if (isOneWrite && !JSON.stringify(reply).includes(UNKNOWN)) for (const write of writes) write.told = 'refused';
@@ -286,11 +305,16 @@ export class JudgedRequest implements Listener {
     if (!watched || reply !== null) this.#checkReply(reply);
   }
 
-  /** No request to an eventual namespace has a condition here, and an update that is overtaken has to begin again by itself. */
+  /** Only a context is a condition in an eventual namespace. An update that is overtaken has to begin again by itself. */
   #checkFailedCondition(): void {
     const key = this.operation.keys[0] as string;
     const { history, glimpses } = this.#contact(key);
     if (!history.isJudged) return;
+    const { condition } = this.operation;
+    if (condition && this.#surroundings.areRulesInForce) {
+      const context = contextIn(history.key, condition.token);
+      if (glimpses.some((moment) => mayBeOverlap(history, context, moment, this.#surroundings))) return;
+    }
     const [step] = (this.#play(new Map()).drafts.get(key) as Draft).steps;
     // A value that has gone early is not written back. The laws of merging judge exactly when that is so.
     const mayBeDeleted = ({ facts, incarnation }: Seen): boolean => {

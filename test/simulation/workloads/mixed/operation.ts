@@ -49,6 +49,10 @@ export interface Operation {
   readonly isListing?: boolean;
   /** The front end turns its end into a TTL, so the end moves by the time that the request takes. */
   readonly hasLooseEnd?: boolean;
+  /** Its context, unless it asks to keep overlapping writes. */
+  readonly condition?: KeptContext | undefined;
+  /** Its context, if it is a put that states no expiry, in a namespace without a default. */
+  readonly omitsExpiryAfter?: KeptContext | undefined;
 }
 
 /** A context that a client has kept. */
@@ -57,6 +61,8 @@ export interface KeptContext {
   readonly seen: Seen;
   /** The winner that its client has read. */
   readonly winner?: Value | undefined;
+  /** Whether the key that its client has read expires. `undefined` if that depends on a value which the client has not seen. */
+  readonly expires?: boolean | undefined;
   readonly text: string;
 }
 

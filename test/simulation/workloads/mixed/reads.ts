@@ -113,6 +113,17 @@ export function keepContext(history: KeyHistory, { token, seen, ...rest }: KeptC
   if (contexts.length > CONTEXTS_KEPT) contexts.shift();
 }
 
+function expiresAsRead(
+  history: KeyHistory,
+  vector: VersionVector,
+  values: readonly ReturnedValue[],
+): boolean | undefined {
+  if (values.length === 0 || values.some(({ expiresAtMs }) => expiresAtMs === null)) return false;
+  // Under last writer wins, a hidden value may never expire.
+  const mayHide = history.isLww && ofKind(history.factsIn(vector), 'value', 'tombstone').length > 1;
+  return mayHide ? undefined : true;
+}
+
 /** Keeps the context of each value of a read, and then that of the whole read. */
 export function keepContextsOf(
   history: KeyHistory,
@@ -121,6 +132,7 @@ export function keepContextsOf(
   values: readonly ReturnedValue[],
 ): void {
   const where = describeVector(vector);
+  const expires = expiresAsRead(history, vector, values);
   for (const [at, whole] of history.shownIn(vector, nowMs).entries()) {
     const { value, base, changes, version } = whole;
     const own = values[at]?.context;
@@ -143,6 +155,7 @@ export function keepContextsOf(
       token: own,
       seen,
       winner: value,
+      expires,
       text: `with the context of ${describeShown([whole])} in ${where}`,
     });
   }
@@ -150,6 +163,7 @@ export function keepContextsOf(
     token,
     seen: seenIn(history, vector),
     winner: values[0] && fromBody(values[0]),
+    expires,
     text: `with the context ${where}`,
   });
 }

@@ -69,10 +69,10 @@ export class Script {
     cluster.simulated.watchers.push({ onUpdate: (member, keys) => this.judge.watch(member, keys) });
   }
 
-  /** Returns the context of the result. */
+  /** Keeps overlapping writes, like `delete`. Returns the context of the result. */
   async put(node: string, content: Fields | string, context?: KeptContext, ttlMs?: number) {
     const value: Value = typeof content === 'string' ? text(content) : { type: 'json', fields: content };
-    await this.send(node, putOf(this, value, ttlMs, context));
+    await this.send(node, putOf(this, value, ttlMs, context, true));
     return this.#history.contexts.at(-1);
   }
 
@@ -86,7 +86,7 @@ export class Script {
   }
 
   delete(node: string, context?: KeptContext): Promise<void> {
-    return this.send(node, remove(this, context));
+    return this.send(node, remove(this, context, true));
   }
 
   /** `line` is a command without its key. */

@@ -1,6 +1,8 @@
 import type { Edit } from '@meridian/core/record/edits/edit';
 import type { KeyWriteResult, PutValue, Updater } from '@meridian/server/node/service/key-values';
+import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { SeededRandom } from '../../ports/seeded-random.ts';
+import { defaultTtlMsOf } from './namespaces.ts';
 import {
   type Choice,
   type Expected,
@@ -81,16 +83,33 @@ function onKey(
 }
 
 function put(choice: Choice, value: Value, context?: KeptContext): Operation {
-  return putOf(choice, value, someTtl(choice.random), context);
+  // Without a TTL, most puts after a read of an expiring key would only be rejected.
+  const ttlMs = someTtl(choice.random, context?.expires ? 0.8 : undefined);
+  return putOf(choice, value, ttlMs, context, context && someKeep(choice));
 }
 
-export function putOf(target: Target, value: Value, ttlMs: Ttl, context?: KeptContext): Operation {
+/** Half of the writes with a context ask for siblings. For the others, it is a condition. */
+function someKeep({ random }: Choice): boolean {
+  return random.chance(0.5);
+}
+
+function withOverlap(options: RequestOptions, keeps: boolean): RequestOptions {
+  return keeps ? { ...options, rejectsOverlap: false } : options;
+}
+
+export function putOf(target: Target, value: Value, ttlMs: Ttl, context?: KeptContext, keeps = false): Operation {
   const { namespace, key } = target;
-  return onKey(
+  const operation = onKey(
     target,
-    `put ${describe(value)} ttl ${ttlMs} ${context?.text ?? ''}`,
+    `put ${describe(value)} ttl ${ttlMs} ${context?.text ?? ''}${keeps ? ', keeping overlaps' : ''}`,
     async ({ service, options }) => {
-      await service.keyValues.put(namespace.name, key, putValueOf(value, ttlMs), context?.token, options);
+      await service.keyValues.put(
+        namespace.name,
+        key,
+        putValueOf(value, ttlMs),
+        context?.token,
+        withOverlap(options, keeps),
+      );
       return 'done';
     },
     (draft) => {
@@ -98,6 +117,8 @@ export function putOf(target: Target, value: Value, ttlMs: Ttl, context?: KeptCo
       return 'done';
     },
   );
+  const omitsExpiry = ttlMs === undefined && defaultTtlMsOf(namespace) === NEVER;
+  return { ...operation, condition: keeps ? undefined : context, omitsExpiryAfter: omitsExpiry ? context : undefined };
 }
 
 /** Writes back an object that was read some time ago, with a few other fields. */
@@ -126,13 +147,13 @@ function create(choice: Choice, value: Value): Operation {
   );
 }
 
-export function remove(choice: Target, context?: KeptContext): Operation {
+export function remove(choice: Target, context?: KeptContext, keeps = false): Operation {
   const { namespace, key } = choice;
-  return onKey(
+  const operation = onKey(
     choice,
-    `delete ${context?.text ?? ''}`,
+    `delete ${context?.text ?? ''}${keeps ? ', keeping overlaps' : ''}`,
     async ({ service, options }) =>
-      (await service.keyValues.delete(namespace.name, key, context?.token, options)).existed,
+      (await service.keyValues.delete(namespace.name, key, context?.token, withOverlap(options, keeps))).existed,
     (draft) => {
       const existed = draft.winner !== undefined;
       draft.take({ kind: 'delete', context: context?.seen });
@@ -140,6 +161,7 @@ export function remove(choice: Target, context?: KeptContext): Operation {
       return context && !existed ? () => true : existed;
     },
   );
+  return { ...operation, condition: keeps ? undefined : context };
 }
 
 /** An edit returns the end of the key. An increment also tells what `countedIn` takes from its result. */
@@ -346,7 +368,7 @@ export const SERVICE_OPERATIONS: Operations = {
   'put-number-with-context': (choice) => put(choice, VALUES.number(choice), someContext(choice)),
   'create-object': (choice) => create(choice, VALUES.object(choice)),
   delete: (choice) => remove(choice),
-  'delete-with-context': (choice) => remove(choice, someContext(choice)),
+  'delete-with-context': (choice) => remove(choice, someContext(choice), someKeep(choice)),
   'delete-page': deletePage,
   touch,
   merge: (choice) => merge(choice, false),

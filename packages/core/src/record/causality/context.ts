@@ -45,7 +45,7 @@ export interface Context {
   /**
    * The *incarnation* that the client read: one lifetime of the key, from its creation until it is deleted or expires.
    * A store that lacks the record adds the write to this incarnation instead of starting a new one. Unset if the record
-   * had no causal metadata.
+   * had neither causal metadata nor an expiry.
    */
   readonly incarnation?: SeenIncarnation | undefined;
 }
@@ -53,8 +53,28 @@ export interface Context {
 export interface SeenIncarnation {
   /** The time of the write that created the key. */
   readonly firstMs: number;
-  /** The time from which the key has no visible value: 0 if it is deleted, and infinity if it never expires. */
+  /**
+   * The time from which the key has no visible value: 0 if it is deleted, `EXPIRED_BEFORE_READ`, or infinity if it never
+   * expires.
+   */
   readonly endMs: number;
+}
+
+/**
+ * The `endMs` for a client that found the key expired. The real time would not do: it could not be told from that of a
+ * value which has expired only since the client read it.
+ */
+export const EXPIRED_BEFORE_READ = 1;
+
+/** When the key expires that the client has read. `undefined` if it never does, or if the client found no value. */
+export function seenExpiryMs({ incarnation }: Context): number | undefined {
+  const endMs = incarnation?.endMs ?? 0;
+  return endMs > EXPIRED_BEFORE_READ && Number.isFinite(endMs) ? endMs : undefined;
+}
+
+/** The incarnation of a value without causal metadata, such as a strong key's. It says only when the value expires. */
+export function incarnationEndingAt(expiresAtMs: number | null): SeenIncarnation | undefined {
+  return expiresAtMs === null ? undefined : { firstMs: 0, endMs: expiresAtMs };
 }
 
 /**

@@ -18,9 +18,12 @@ import {
   type Context,
   contextOfOneSibling,
   EMPTY_CONTEXT,
+  EXPIRED_BEFORE_READ,
+  incarnationEndingAt,
   OTHER_VALUE_DIGEST_OFFSET,
   SELECT_BY_DOT,
   type SeenIncarnation,
+  seenExpiryMs,
 } from '../causality/context.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
 import type { Total, Totals } from '../causality/totals.ts';
@@ -52,6 +55,15 @@ export function contextOfWholeRecord(record: VersionedRecord | undefined, mayRea
   if (!isPlainRecord(record) || indirectlySeenWrites(record)) return new LazyContext(record, mayRead);
   const incarnation = seenIncarnationOf(record);
   return incarnation ? { vector: record.vector, incarnation } : record;
+}
+
+/** The context of a client that was shown no value of the record. It does not say that a value is going to expire. */
+export function contextOfAbsentKey(record: VersionedRecord | undefined, mayRead = true): Context {
+  const context = contextOfWholeRecord(record, mayRead);
+  if (seenExpiryMs(context) === undefined) return context;
+  const { vector, totals, fieldTotals, inherited, incarnation } = context;
+  const firstMs = incarnation?.firstMs ?? 0;
+  return { vector, totals, fieldTotals, inherited, incarnation: { firstMs, endMs: EXPIRED_BEFORE_READ } };
 }
 
 /** Computes its fields on demand, because few clients request the context. */
@@ -88,12 +100,12 @@ function seenIncarnationOf(record: VersionedRecord): SeenIncarnation | undefined
   const firstSibling = record.siblings[0];
   // A fast path for the common single-sibling record, because this runs for every read.
   if (firstSibling && record.siblings.length === 1 && isPlainRecord(record))
-    return (
-      firstSibling.causal && {
-        firstMs: firstSibling.causal.incarnation.firstMs,
-        endMs: firstSibling.body ? nullToNever(firstSibling.expiresAtMs) : 0,
-      }
-    );
+    return firstSibling.causal
+      ? {
+          firstMs: firstSibling.causal.incarnation.firstMs,
+          endMs: firstSibling.body ? nullToNever(firstSibling.expiresAtMs) : 0,
+        }
+      : incarnationEndingAt(firstSibling.body && firstSibling.expiresAtMs);
   if (!hasCausalMetadata(record)) return undefined;
   const { incarnation, expiryTimes } = new KeyParts(record);
   return { firstMs: incarnation.firstMs, endMs: Math.max(0, ...expiryTimes) };

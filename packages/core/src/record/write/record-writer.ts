@@ -135,7 +135,7 @@ export class RecordWriter {
     const { wallMs } = this.#parameters;
     // A client without read permission gets 0 for every field total. Such totals must not become marks.
     const context = sentContext && withoutHiddenTotals(sentContext, record.vector);
-    if (context && value.body && this.#isDeletedSince(context)) return 'deleted';
+    if (context && value.body && this.isDeletedSince(context)) return 'deleted';
     if (context && rejectsOverlap) {
       const isOvertaken = this.regionalWriters.some((store) => hasNewerWriteAt(store, record, context, wallMs));
       if (isOvertaken || this.#isRecreatedSince(context)) return 'overtaken';
@@ -219,7 +219,7 @@ export class RecordWriter {
   }
 
   /** Whether the value that the client read is gone before its expiry time. The key may have been created again. */
-  #isDeletedSince(context: Context): boolean {
+  isDeletedSince(context: Context): boolean {
     const { incarnation } = context;
     if (!incarnation || incarnation.endMs <= this.#parameters.wallMs) return false;
     const seen = coveringVector(context);

@@ -170,8 +170,8 @@ describe('an update beside a concurrent write', () => {
 
   it('goes on at the limit of siblings', async () => {
     const ids = Array.from({ length: 100 }, (_none, id) => id);
-    await client().batch(ids.map((id) => ({ op: 'put', key: 'key', value: { id }, context: '' })));
-    await expect(client().put('key', {}, { context: '' })).rejects.toThrow('VALUE_TOO_LARGE');
+    await client().batch(ids.map((id) => ({ op: 'put', key: 'key', value: { id }, context: '', overlap: 'keep' })));
+    await expect(client().put('key', {}, { context: '', overlap: 'keep' })).rejects.toThrow('VALUE_TOO_LARGE');
     await setting({ round: 1 });
     const values = (await client().get<Value>('key'))?.siblings?.map(({ value }) => value);
     expect(new Set(values)).toEqual(new Set(ids.map((id) => ({ id, round: 1 }))));
@@ -262,7 +262,7 @@ describe('an update during which a write arrives', () => {
 
   it('gets through on a key that has no room for more siblings', async () => {
     await client().batch(
-      Array.from({ length: 100 }, (_none, value) => ({ op: 'put', key: 'key', value, context: '' })),
+      Array.from({ length: 100 }, (_none, value) => ({ op: 'put', key: 'key', value, context: '', overlap: 'keep' })),
     );
     let runs = 0;
     const change = async () => {

@@ -32,9 +32,17 @@ export async function remove(keys: readonly string[], flags: DeleteFlags, depend
   throw new CommandFailure(EXIT.notFound, flags.json ? '' : `Not found: ${names}.`);
 }
 
-function checkSingleKeyFlags(keys: readonly string[], { context, ifMatch, idempotencyKey }: DeleteFlags): void {
+function checkSingleKeyFlags(
+  keys: readonly string[],
+  { context, overlap, ifMatch, idempotencyKey }: DeleteFlags,
+): void {
   if (keys.length === 1) return;
-  const flags = { '--context': context, '--if-match': ifMatch, '--idempotency-key': idempotencyKey };
+  const flags = {
+    '--context': context,
+    '--overlap': overlap,
+    '--if-match': ifMatch,
+    '--idempotency-key': idempotencyKey,
+  };
   const given = Object.entries(flags).find(([, value]) => value !== undefined);
   if (given) throw new CommandFailure(EXIT.usage, `${given[0]} works with one key only.`);
 }

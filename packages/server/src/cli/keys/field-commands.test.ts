@@ -94,7 +94,7 @@ describe('hashes and sets', () => {
     await putBoth();
     const client = new MeridianClient({ endpoint: node.endpoint });
     await client.update<object>('hash', (hash) => ({ ...hash, name: 'Grace' }), { merge: 'fields' });
-    await client.put('set', { c: true }, await client.get('set'));
+    await client.put('set', { c: true }, await client.read('set'));
     expect(await entries('default')).toEqual([
       { key: 'hash', value: { ...HASH, name: 'Grace' }, contentType: COLLECTION_MEDIA.hash },
       { key: 'set', value: { c: true }, contentType: COLLECTION_MEDIA.set },

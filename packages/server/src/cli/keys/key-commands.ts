@@ -1,6 +1,6 @@
 // Defines the `get`, `put`, `delete`, `list` and `watch` commands.
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Dependencies } from '../dependencies.ts';
 import {
   addExplainOption,
@@ -52,7 +52,14 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       '--ttl <SECONDS>',
       'expire the value after this time: seconds, or 5m, 12h, 7d; null for no expiry, overriding the namespace default',
     )
-    .option('--context <CONTEXT>', 'replace only the versions that were read with this context')
+    .addOption(
+      new Option(
+        '--expires-at <TIME>',
+        'expire the value at this time, such as the "expiresAt" of get --json',
+      ).conflicts('ttl'),
+    )
+    .option('--context <CONTEXT>', 'fail if the key was written since the read that printed this context')
+    .addOption(overlapOption())
     .option('--create', 'fail if the key has a value (exit code 4)')
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -77,7 +84,11 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
       .summary('delete keys')
       .description('Deletes keys. The exit code is 3 if any key was not found.'),
   )
-    .option('--context <CONTEXT>', 'delete only the versions that were read with this context (one key only)')
+    .option(
+      '--context <CONTEXT>',
+      'fail if the key was written since the read that printed this context (one key only)',
+    )
+    .addOption(overlapOption())
     .option('--prefix <PREFIX>', 'delete all keys with this prefix; asks for confirmation unless --yes is given')
     .option(
       '--save <FILE>',
@@ -149,4 +160,11 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .action(async (prefix: string | undefined, flags) =>
       (await import('./watch.ts')).watch(prefix, flags, dependencies),
     );
+}
+
+function overlapOption(): Option {
+  return new Option(
+    '--overlap <RULE>',
+    'with --context: keep stores both writes, and refuse-all also fails after those of other regions',
+  ).choices(['refuse', 'refuse-all', 'keep']);
 }

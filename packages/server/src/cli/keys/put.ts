@@ -28,6 +28,7 @@ interface PutFlags extends ClientFlags, ConditionFlags {
   readonly file?: string;
   readonly type?: string;
   readonly ttl?: string;
+  readonly expiresAt?: string;
   readonly create?: boolean;
 }
 
@@ -39,7 +40,9 @@ export async function put(
 ): Promise<void> {
   checkType(flags);
   const bytes = await readValueBytes(value, flags, dependencies);
-  const written = await withClient(flags, dependencies, (client) => write(client, key, bytes, flags, value));
+  const written = await withClient(flags, dependencies, (client) =>
+    write(client, key, bytes, flags, value).catch(withExpiryFlags),
+  );
   if (value !== undefined && flags.type === undefined) await warnIfMalformedJson(bytes, flags, dependencies);
   if (flags.json) {
     const { head, isNew } = written;
@@ -62,13 +65,21 @@ async function write(
       EXIT.usage,
       '--create and --if-match are mutually exclusive: --create needs a key that does not exist, and --if-match a key that does. Use only one of them.',
     );
-  const options = { ...parseTtlFlag(flags), ...parseConditionFlags(flags) };
+  const options = { ...parseTtlFlag(flags), expiresAt: flags.expiresAt, ...parseConditionFlags(flags) };
   const value = storedForm(bytes, flags, argument);
   if ('json' in value)
     return flags.create ? client.createText(key, value.json, options) : client.putText(key, value.json, options);
   return flags.create
     ? client.createRaw(key, bytes, value.type, options)
     : client.putRaw(key, bytes, value.type, options);
+}
+
+/** The node's advice names the fields of the HTTP API. */
+function withExpiryFlags(error: unknown): never {
+  if (!(error instanceof MeridianRequestError) || error.figures.reason !== 'expiry-required') throw error;
+  const { status, code, figures, requestId } = error;
+  const detail = `The value that you read expires, so a put with --context must state the expiry. Nothing was written. To keep it, add --expires-at ${String(figures.expiresAt)}. To renew it, add --ttl with a time. To remove it, add --ttl null.`;
+  throw new MeridianRequestError(status, code, detail, figures, undefined, requestId);
 }
 
 /** How to store the value: as JSON text, or as bytes with a media type. */

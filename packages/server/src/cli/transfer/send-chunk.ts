@@ -7,8 +7,8 @@ import { resultsOf } from '../../bulk/batch-results.ts';
 import { isRateLimited, isTemporary, isWorthRetrying, type Pause, RetryPolicy } from '../../bulk/retry-policy.ts';
 import { errorLine } from '../failure-text.ts';
 import type { PositionedRow } from './chunks.ts';
-import { sendCreates } from './send-creates.ts';
 import { sendSiblings } from './send-siblings.ts';
+import { sendConcurrentPuts, sendCreates } from './send-singly.ts';
 
 export interface FailedRow {
   readonly row: PositionedRow;
@@ -129,9 +129,13 @@ async function attemptRows(send: SendRows, rows: readonly PositionedRow[]): Prom
 }
 
 function rowSender(client: MeridianClient, { ifAbsent }: SendState): SendRows {
-  const send = (operations: readonly string[]) => sendBatch(client, operations);
-  const sendFirst = ifAbsent ? (operations: readonly string[]) => sendCreates(client, operations) : send;
-  return (rows) => sendSiblings(rows, sendFirst, send);
+  const sendFirst = ifAbsent ? sendCreates : sendBatch;
+  return (rows) =>
+    sendSiblings(
+      rows,
+      (operations) => sendFirst(client, operations),
+      (operations) => sendConcurrentPuts(client, operations),
+    );
 }
 
 async function sendBatch(client: MeridianClient, operations: readonly string[]): Promise<readonly BatchResult[]> {

@@ -16,7 +16,7 @@ type Send = (operations: readonly string[]) => Promise<readonly BatchResult[]>;
 type RowSteps = Generator<string, BatchResult, BatchResult>;
 
 /**
- * Writes each row's first live value with `sendFirst`, and its other values with `send`. Returns the result of each whole
+ * Writes each row's first live value with `sendFirst`, and its other values with `send`, which must keep concurrent values. Returns the result of each whole
  * row. A batch has one value per row, because all values of a key may exceed its size. After a failure, a whole row can
  * be sent again.
  */
@@ -58,7 +58,10 @@ function* stepsOf(operations: readonly string[], first: BatchResult): RowSteps {
   if (first.status >= 400) return first;
   if (first.version !== undefined) return STRONG_NAMESPACE;
   for (const operation of operations.toReversed()) {
-    const result = yield `{"context":${JSON.stringify(first.context)},${operation.slice(1)}`;
+    const put = `"context":${JSON.stringify(first.context)},${operation.slice(1)}`;
+    let result = yield `{${put}`;
+    // The first put expires, this value does not, and the namespace has no default TTL.
+    if (result.reason === 'expiry-required') result = yield `{"ttl":null,${put}`;
     if (result.status >= 400 && result.reason !== 'expired') return result;
   }
   return first;

@@ -34,10 +34,29 @@ describe('a key with concurrent values', () => {
   });
 
   it('shares its requests with other rows', async () => {
-    const rows = [rowOf(VALUES.slice(1), 'a'), '{"key":"b","value":1,"ttl":null}\n', ROW].join('');
+    const rows = [
+      ...Array.from({ length: 20 }, (_none, at) => rowOf(VALUES.slice(1), `a${10 + at}`)),
+      '{"key":"b","value":1,"ttl":null}\n',
+      ROW,
+    ].join('');
     await node.run('import', { stdin: rows });
-    expect(node.requests.filter(({ path }) => path.includes('/batch'))).toHaveLength(1 + VALUES.length);
+    // The client sends its first calls alone, until it has learned that the node takes batches.
+    expect(node.requests.filter(({ method }) => method !== 'GET').length).toBeLessThanOrEqual(1 + 21 + VALUES.length);
     expect(await exported()).toBe(rows);
+  });
+
+  it('gives a value without an expiry none, although the winner has one', async () => {
+    expect((await node.run('import', { stdin: rowOf([`${VALUES[1]}`, '"value":1']) })).code).toBe(0);
+    expect(await exported()).toBe(rowOf([`${VALUES[1]}`, '"value":1,"ttl":null']));
+  });
+
+  it('sends no field in a batch that the previous release rejects', async () => {
+    await node.run('import', { stdin: ROW + rowOf(VALUES, 'other') });
+    const operations = node.requests.flatMap(({ path, body }) =>
+      path.includes('/batch') ? JSON.parse(body).operations : [],
+    );
+    expect(operations.length).toBeGreaterThan(0);
+    expect(operations.filter((operation) => 'overlap' in operation)).toEqual([]);
   });
 
   it('keeps them in the output of list, and under a prefix', async () => {
@@ -53,12 +72,13 @@ describe('a key with concurrent values', () => {
   });
 
   it('is whole after a request has failed between two of them', async () => {
-    let batches = 0;
-    node.intercept = (_method, { pathname }) =>
-      pathname.endsWith('/batch') && ++batches === 3
-        ? { status: 200, body: { results: [{ status: 503, code: 'REPLICA_UNAVAILABLE' }] } }
+    let puts = 0;
+    node.intercept = (method) =>
+      method === 'PUT' && ++puts === 2
+        ? { status: 503, body: { code: 'REPLICA_UNAVAILABLE', detail: 'Away.' } }
         : undefined;
     expect((await node.run('import', { stdin: ROW })).code).toBe(0);
+    expect(puts).toBe(2 + VALUES.length);
     expect(await exported()).toBe(ROW);
   });
 

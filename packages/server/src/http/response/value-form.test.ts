@@ -75,7 +75,11 @@ describe('the value in an envelope', () => {
     /** Writes two values, of which neither has seen the other. */
     const writeBoth = async (path: string) => {
       const { headers: absent } = await opened.call('GET', path);
-      const headers = { 'content-type': 'text/plain', 'meridian-context': String(absent['meridian-context']) };
+      const headers = {
+        'content-type': 'text/plain',
+        'meridian-context': String(absent['meridian-context']),
+        'meridian-overlap': 'keep',
+      };
       for (const payload of ['one', 'two']) await opened.call('PUT', path, { headers, payload });
     };
     await writeBoth('/kv/b');

@@ -79,7 +79,8 @@ describe('a write that rejects overlaps', () => {
       await cluster.time.sleep(3_000);
       if (node) await count(node, 1);
       await cluster.time.sleep(500);
-      expect(await codeOf(cluster.put('us-1', 'k', '100', { context, rejectsOverlap: 'region' }))).toBe(code);
+      const value = { body: Buffer.from('100'), contentType: 'text/plain', ttlSeconds: null };
+      expect(await codeOf(keysAt(cluster, 'us-1').put('default', 'k', value, context, optionsOf()))).toBe(code);
       expect(await cluster.get('us-1', 'k')).toEqual([shown]);
     }),
   );
@@ -168,7 +169,7 @@ it.each<readonly [string, number, Act, Act]>([
   [
     'a put with an old context and an increment',
     1,
-    (cluster, node) => cluster.put(node, 'k', '{}', { context: '' }),
+    (cluster, node) => cluster.put(node, 'k', '{}', { context: '', rejectsOverlap: false }),
     counting,
   ],
 ])('counts %s as %i conflicts', (_name, conflicts, here, there) =>

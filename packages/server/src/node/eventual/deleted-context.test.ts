@@ -7,8 +7,8 @@ it('writes a key whose delete has won over a concurrent put, with the context of
     await namespaces.put('last', { conflict: 'lww' }, optionsOf());
     await cluster.settle();
     const { head } = await cluster.put('us-1', 'key', 'old', { in: 'last' });
-    await cluster.put('us-1', 'key', 'hidden', { in: 'last', context: '' });
-    await keyValues.delete('last', 'key', head.context, optionsOf());
+    await cluster.put('us-1', 'key', 'hidden', { in: 'last', context: '', rejectsOverlap: false });
+    await keyValues.delete('last', 'key', head.context, optionsOf({ rejectsOverlap: false }));
     const read = await keyValues.get('last', 'key', optionsOf());
     expect(read.values).toEqual([]);
     await cluster.put('us-1', 'key', 'new', { in: 'last', context: read.head.context });

@@ -6,6 +6,8 @@ import { codeOf, onCluster, optionsOf, type TestCluster, THREE_REGIONS } from '.
 
 const NODES = ['us-1', 'eu-1', 'ap-1'];
 
+const KEEP = { rejectsOverlap: false } as const;
+
 /** The context of a result that said that the key has no value. It has seen no write. */
 async function oldContext(cluster: TestCluster, node: string, namespace = 'default'): Promise<string> {
   return (await cluster.node(node).service.keyValues.get(namespace, 'key', optionsOf())).head.context;
@@ -13,15 +15,16 @@ async function oldContext(cluster: TestCluster, node: string, namespace = 'defau
 
 /** Writes as many siblings as a key may have, through one node. */
 async function fill(cluster: TestCluster, node: string, context: string, namespace = 'default'): Promise<void> {
-  for (let at = 0; at < SIBLINGS_MAX; at++) await cluster.put(node, 'key', `${node} ${at}`, { context, in: namespace });
+  for (let at = 0; at < SIBLINGS_MAX; at++)
+    await cluster.put(node, 'key', `${node} ${at}`, { ...KEEP, context, in: namespace });
 }
 
-describe('a client that sends an old context with every write', () => {
+describe('a client that keeps overlaps, and sends an old context with every write', () => {
   it('is rejected once the key has too many siblings, with advice on what to do', () =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const context = await oldContext(cluster, 'us-1');
       await fill(cluster, 'us-1', context);
-      await expect(cluster.put('us-1', 'key', 'one too many', { context })).rejects.toMatchObject({
+      await expect(cluster.put('us-1', 'key', 'one too many', { ...KEEP, context })).rejects.toMatchObject({
         code: 'VALUE_TOO_LARGE',
         message: expect.stringMatching(/Nothing was written\. Read the key, merge its values/),
         figures: { siblings: SIBLINGS_MAX, siblingsMax: SIBLINGS_MAX },
@@ -34,8 +37,8 @@ describe('a client that sends an old context with every write', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const context = await oldContext(cluster, 'us-1');
       await fill(cluster, 'us-1', context);
-      await cluster.node('us-1').service.keyValues.delete('default', 'key', context, optionsOf());
-      expect(await codeOf(cluster.put('us-1', 'key', 'one too many', { context }))).toBe('VALUE_TOO_LARGE');
+      await cluster.node('us-1').service.keyValues.delete('default', 'key', context, optionsOf(KEEP));
+      expect(await codeOf(cluster.put('us-1', 'key', 'one too many', { ...KEEP, context }))).toBe('VALUE_TOO_LARGE');
     }));
 
   it('is rejected through a node that forwards its writes too', () =>
@@ -44,7 +47,7 @@ describe('a client that sends an old context with every write', () => {
       await cluster.settle();
       const context = await oldContext(cluster, 'us-1', 'far');
       await fill(cluster, 'us-1', context, 'far');
-      expect(await codeOf(cluster.put('us-1', 'key', 'more', { context, in: 'far' }))).toBe('VALUE_TOO_LARGE');
+      expect(await codeOf(cluster.put('us-1', 'key', 'more', { ...KEEP, context, in: 'far' }))).toBe('VALUE_TOO_LARGE');
     }));
 
   it('is never rejected where the last writer wins: the ledger keeps the latest hidden values', () =>
@@ -53,7 +56,7 @@ describe('a client that sends an old context with every write', () => {
       await cluster.settle();
       const context = await oldContext(cluster, 'us-1', 'last');
       await fill(cluster, 'us-1', context, 'last');
-      await cluster.put('us-1', 'key', 'winner', { context, in: 'last' });
+      await cluster.put('us-1', 'key', 'winner', { ...KEEP, context, in: 'last' });
       await cluster.settle();
       for (const node of NODES) expect(await cluster.get(node, 'key', { in: 'last' })).toEqual(['winner']);
       const { items } = await cluster.node('eu-1').service.ledger.list('last', 'key', optionsOf());
@@ -82,7 +85,7 @@ describe('a key with more siblings than a write may add', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const context = await oldContext(cluster, 'us-1');
       await fill(cluster, 'us-1', context);
-      await cluster.node('us-1').service.keyValues.delete('default', 'key', context, optionsOf());
+      await cluster.node('us-1').service.keyValues.delete('default', 'key', context, optionsOf(KEEP));
       expect(await cluster.get('us-1', 'key')).toHaveLength(SIBLINGS_MAX);
       await cluster.put('us-1', 'key', 'blind');
       expect(await cluster.get('us-1', 'key')).toEqual(['blind']);

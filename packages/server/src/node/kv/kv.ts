@@ -36,7 +36,7 @@ type Dependencies = Pick<
   | ('store' | 'localStore' | 'valueCompressor' | 'waitUntilWritable' | 'quotas')
   | ('appliedSequences' | 'bootstrap' | 'catchUp' | 'incompleteStores' | 'losses' | 'lostKeys' | 'status')
   // The cluster.
-  | ('self' | 'catalog' | 'placement' | 'peers' | 'calls')
+  | ('self' | 'catalog' | 'placement' | 'peers' | 'calls' | 'upgrade')
   // The process.
   | ('clock' | 'clusterClock' | 'sleeps' | 'lifecycle' | 'cacheLimits' | 'shedding' | 'seal' | 'hashes' | 'metrics')
 >;

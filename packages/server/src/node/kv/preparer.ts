@@ -14,18 +14,20 @@ import { recordKey } from '@meridian/core/base/ids';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { VersionVector } from '@meridian/core/record/causality/version-vector';
 import { type Mutation, writtenValueOf } from '@meridian/core/record/mutation';
+import type { RejectedOverlap } from '@meridian/core/record/write/unseen-writes';
 import type { RunningRequest } from '../runtime/deadline.ts';
 import { Conflict, type KeyReadResult, type PutValue } from '../service/key-values.ts';
 import { mapMaybeAsync, type Outcome, toError, unwrapOutcome } from '../service/outcome.ts';
 import type { WriteConditions } from '../service/request.ts';
 import type { NodeContext } from '../store/context.ts';
 import type { ClientCommit, CommitOperation, PreparedOperation } from './commit.ts';
+import { ensureExpiryIsStated, rejectedOverlapFor } from './context-rules.ts';
 import type { QuotaCheck } from './quota-check.ts';
 import type { Tokens } from './tokens.ts';
 import { rejectionIfExpired, withDefaultTtl, withTtl } from './ttl.ts';
 import { collapseToPutOrDelete } from './whole-mutation.ts';
 
-type Dependencies = Pick<NodeContext, 'clusterClock' | 'valueCompressor'>;
+type Dependencies = Pick<NodeContext, 'clusterClock' | 'upgrade' | 'valueCompressor'>;
 
 type PreparedOutcomes = readonly Outcome<PreparedOperation>[];
 
@@ -88,12 +90,13 @@ export class CommitPreparer {
       found && namespace.mode === 'strong' ? this.#asPutOrDelete(namespace, clientOperation, found) : clientOperation;
     const { action } = asked;
     // The actions 'get' and 'check' write nothing, so they have neither a mutation nor a rejection.
-    if (typeof action === 'string') return this.#buildOperation(scope, asked, found, undefined, undefined);
+    if (typeof action === 'string') return this.#buildOperation(scope, asked, found, undefined, undefined, undefined);
 
     // The client wants the write to fail if the key has changed since its read. Only a context identifies that read.
-    if (request.rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
+    const rejectsOverlap = rejectedOverlapFor(asked, action, request, this.#context.upgrade);
+    if (rejectsOverlap && asked.context === undefined) throw overlapNeedsContext();
     if (namespace.mode !== 'strong') rejectInEventual(action, asked.context, request.conditions);
-    if (namespace.mode !== 'strong' && request.level === 'strong' && dependsOnOrder(action, request))
+    if (namespace.mode !== 'strong' && request.level === 'strong' && dependsOnOrder(action, rejectsOverlap))
       throw levelCannotOrder(namespace);
     const value = writtenValueOf(action);
     const rejection = value && rejectionIfExpired(value, this.#context.clusterClock);
@@ -103,20 +106,24 @@ export class CommitPreparer {
     if (rejection && !mayBeRetry(request)) throw rejection;
     const mutation = this.#toStoredMutation(namespace, action);
     return mutation instanceof Promise
-      ? mutation.then((compressed) => this.#buildOperation(scope, asked, found, compressed, rejection))
-      : this.#buildOperation(scope, asked, found, mutation, rejection);
+      ? mutation.then((compressed) => this.#buildOperation(scope, asked, found, compressed, rejection, rejectsOverlap))
+      : this.#buildOperation(scope, asked, found, mutation, rejection, rejectsOverlap);
   }
 
   #buildOperation(
-    { namespace, session, request }: CommitScope,
+    { namespace, session }: CommitScope,
     uncompressed: CommitOperation,
     found: KeyReadResult | undefined,
     mutation: Mutation | undefined,
     rejection: MeridianError | undefined,
+    rejectsOverlap: RejectedOverlap | undefined,
   ): PreparedOperation {
     const key = recordKey(namespace.id, uncompressed.key);
     // An update's context comes from its own read on this node. Other writes bring a signed token from the client.
     const context = found ? found.head.unsignedContext : this.#tokens.decodeContext(key, uncompressed.context);
+    const { action } = uncompressed;
+    if (context && !found && typeof action === 'object' && action.kind === 'put')
+      ensureExpiryIsStated(action.value, context, namespace, this.#context.upgrade);
     const update = found && {
       hadValue: found.values.length > 0,
       edits: uncompressed.edits?.map((edit) => withDefaultTtl(edit, namespace)) ?? [],
@@ -127,7 +134,7 @@ export class CommitPreparer {
       context,
       session,
       update,
-      rejectsOverlap: request.rejectsOverlap,
+      rejectsOverlap,
       uncompressed,
       pendingRejection: rejection,
     };
@@ -245,7 +252,7 @@ function rejectInEventual(
 }
 
 /** Whether a write is a create, an increment, or the write of a client's read-modify-write. */
-function dependsOnOrder(mutation: Mutation<PutValue>, { rejectsOverlap }: RunningRequest): boolean {
+function dependsOnOrder(mutation: Mutation<PutValue>, rejectsOverlap: RejectedOverlap | undefined): boolean {
   const isIncrement = mutation.kind === 'edit' && mutation.edit.kind.startsWith('increment');
   return mutation.kind === 'create' || isIncrement || Boolean(rejectsOverlap);
 }
@@ -253,7 +260,7 @@ function dependsOnOrder(mutation: Mutation<PutValue>, { rejectsOverlap }: Runnin
 function levelCannotOrder({ name }: Namespace): MeridianError {
   return new MeridianError(
     'CONDITION_NEEDS_STRONG_NAMESPACE',
-    `The namespace "${name}" is eventual, so two regions could both succeed with a create, an increment or an update, even at the level strong. Nothing was written. Use a namespace of mode strong, or accept that with the level quorum.`,
+    `The namespace "${name}" is eventual, so two regions could both succeed with a create, an increment, an update or a write with a context, even at the level strong. Nothing was written. Use a namespace of mode strong, or accept that with the level quorum.`,
   );
 }
 

@@ -5,7 +5,7 @@ import { NO_SEQUENCE, type RecordKey, type Sequence, type StoreId } from '@merid
 import type { Ticket } from '@meridian/core/base/write-id';
 import type { Context } from '@meridian/core/record/causality/context';
 import { join, withDot } from '@meridian/core/record/causality/version-vector';
-import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
+import { contextOfAbsentKey, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { type SessionToken, tokenAfterRead } from '@meridian/core/replication/quorums/session';
 import type { ReadOutcome, ServedBy, WriteOutcome } from '../routing/outcomes.ts';
 import type { Deadline } from '../runtime/deadline.ts';
@@ -24,8 +24,8 @@ export interface SeenByClient {
   /** An explicit ETag. If it is absent, the ETag is derived from the context. */
   readonly etag?: string;
   /**
-   * Appended to an ETag that is derived from the context. It makes the ETag change when a value expires,
-   * although the context stays the same.
+   * Appended to an ETag that is derived from the context. It makes the ETag change when one of several
+   * values expires, although the context stays the same.
    */
   readonly etagSuffix?: string;
   /** The version of a strong key. */
@@ -57,7 +57,8 @@ export class SeenByRead implements SeenByClient {
   }
 
   get context(): Context {
-    this.#cachedContext ??= contextOfWholeRecord(this.#outcome.record);
+    const { record } = this.#outcome;
+    this.#cachedContext ??= this.#liveValueCount > 0 ? contextOfWholeRecord(record) : contextOfAbsentKey(record);
     return this.#cachedContext;
   }
 

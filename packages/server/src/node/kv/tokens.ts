@@ -102,6 +102,7 @@ export class Tokens implements SessionService {
   cachedReadTokens(key: RecordKey, context: Context): SignedReadTokens | undefined {
     // Cache only contexts with nothing but a vector and an incarnation. A read returns any other as a `LazyContext`
     // (`record/view/contexts.ts`), which `in` recognizes by its `totals` getter without computing the totals.
+    // The context of an expired key has that property too, and must not be cached: it changes while the vector does not.
     if ('totals' in context) return undefined;
     const { vector } = context;
     const known = this.#readTokenCache.get(key);

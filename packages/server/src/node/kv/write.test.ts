@@ -62,7 +62,7 @@ describe('the context in the result of a write', () => {
     onCluster(THREE_REGIONS, async (cluster) => {
       const { head } = await cluster.node('us-1').service.keyValues.get('default', 'key', optionsOf());
       await cluster.put('us-1', 'key', 'of another');
-      const first = await cluster.put('us-1', 'key', 'first', { context: head.context });
+      const first = await cluster.put('us-1', 'key', 'first', { rejectsOverlap: false, context: head.context });
       const second = await cluster.put('us-1', 'key', 'second', { context: first.head.context });
       expect((await cluster.get('us-1', 'key')).toSorted()).toEqual(['of another', 'second']);
       await cluster.settle();
@@ -77,14 +77,18 @@ describe('the context in the result of a write', () => {
       const { head } = await cluster.node('us-1').service.keyValues.get('default', 'key', optionsOf());
       await cluster.put('us-1', 'key', 'of another');
       await cluster.settle();
-      const first = await cluster.put('us-1', 'key', 'first', { context: head.context });
+      const first = await cluster.put('us-1', 'key', 'first', { rejectsOverlap: false, context: head.context });
       await cluster.put('eu-1', 'key', 'second', { context: first.head.context });
       await cluster.settle();
       expect((await cluster.get('ap-1', 'key')).toSorted()).toEqual(['of another', 'second']);
       cluster.split('us-1', 'eu-1');
       cluster.split('us-1', 'ap-1');
-      const alone = await cluster.put('us-1', 'key', 'alone', { context: first.head.context });
-      await cluster.put('eu-1', 'key', 'beside', { context: alone.head.context, timeoutMs: 2_000 });
+      const alone = await cluster.put('us-1', 'key', 'alone', { rejectsOverlap: false, context: first.head.context });
+      await cluster.put('eu-1', 'key', 'beside', {
+        rejectsOverlap: false,
+        context: alone.head.context,
+        timeoutMs: 2_000,
+      });
       const { node } = cluster.node('eu-1').service;
       const deleting = cluster
         .node(node)
@@ -119,7 +123,7 @@ describe('a last-writer-wins write in a region that lacks what its context has s
       const { head } = await cluster.put('ap-1', 'key', 'later', { ...of, context });
       // Only the first waits: its result describes what is here.
       for (const value of ['later still', 'last'])
-        await cluster.put('ap-1', 'key', value, { ...of, context: head.context });
+        await cluster.put('ap-1', 'key', value, { ...of, rejectsOverlap: false, context: head.context });
       expect(cluster.time.nowMs - askedAtMs).toBeLessThan(1_100);
       cluster.heal();
       await cluster.settle();

@@ -297,7 +297,8 @@ describe('two nodes on one store', () => {
             level === 'strong'
               ? node.service.keyValues.create('exact', `new-${options.timeoutMs}`, value, undefined, options)
               : node.service.keyValues.create('default', 'key', value, undefined, options),
-          delete: (options: RequestOptions) => node.service.keyValues.delete('default', 'key', head.context, options),
+          delete: (options: RequestOptions) =>
+            node.service.keyValues.delete('default', 'key', head.context, { ...options, rejectsOverlap: false }),
           // Each another key, because changes of the same key wait for each other.
           'put of a register': (options: RequestOptions) =>
             node.service.keyValues.put('exact', `key-${options.timeoutMs}`, value, undefined, options),

@@ -5,7 +5,7 @@ import { plainKeyOf, type RecordKey, type Sequence, type StoreId, storeNameOf } 
 import { BrokenInvariant } from '@meridian/core/base/invariant';
 import type { Call } from '@meridian/core/protocol/calls';
 import type { VersionedRecord } from '@meridian/core/record/entries/record';
-import { contextOfWholeRecord } from '@meridian/core/record/view/contexts';
+import { contextOfAbsentKey, contextOfWholeRecord } from '@meridian/core/record/view/contexts';
 import { isPlainRecord } from '@meridian/core/record/view/key-parts';
 import { isShown } from '@meridian/core/record/view/whole-values';
 import { decodeRowAsRecord } from '@meridian/core/replication/stored-record';
@@ -177,17 +177,16 @@ export class PageFetcher {
     const values = toSeenValues(this.#context, this.#tokens, key, record, viewOptions);
     const [firstSibling] = record.siblings;
     const isStrong = namespace.mode === 'strong';
+    const contextOf = values.length > 0 ? contextOfWholeRecord : contextOfAbsentKey;
     // For a deleted strong key, `ABSENT_MARKER_ID` marks the context token as coming from a read that found no value.
     const seenWrites =
       isStrong && firstSibling?.body === null
         ? { vector: new Map([...record.vector, [ABSENT_MARKER_ID, 1 as Sequence]]) }
-        : contextOfWholeRecord(record);
+        : contextOf(record);
     const context = this.#tokens.signContext(key, seenWrites);
     // `listOnlyContext` is for clients that may list the key but not read it (the argument `false`). Unlike `context`,
     // it hides counter values. A *plain* record has no CRDT entries, and so no counters to hide.
-    const listOnlyContext = isPlainRecord(record)
-      ? context
-      : this.#tokens.signContext(key, contextOfWholeRecord(record, false));
+    const listOnlyContext = isPlainRecord(record) ? context : this.#tokens.signContext(key, contextOf(record, false));
     const commonFields = {
       key: plainKeyOf(key),
       context,

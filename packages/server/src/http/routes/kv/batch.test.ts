@@ -171,7 +171,7 @@ describe('POST /kv/batch', () => {
       '"operations" must not have more than 1000 items.',
     );
     expect(await detailOf('{"operations":[{"op":"get","more":and so on')).toBe(
-      '"operations.0" has the unknown field "more". Its fields are: key, value, context, ttl, encoding, contentType, expiresAt, siblings, valueContext, min, max, create, removeWith, increment, merge, op, call.',
+      '"operations.0" has the unknown field "more". Its fields are: key, value, context, ttl, encoding, contentType, expiresAt, siblings, valueContext, min, max, create, removeWith, increment, merge, op, overlap, call.',
     );
   });
 
@@ -263,7 +263,10 @@ describe('the response to POST /kv/batch', () => {
     const body = Buffer.alloc(BYTES, '1');
     const get = async () => statuses((await post({ operations: [{ op: 'get', key: 'a' }] })).json());
     const put = () =>
-      opened.service.keyValues.put('default', 'a', { body, contentType: 'application/json' }, '', OPTIONS);
+      opened.service.keyValues.put('default', 'a', { body, contentType: 'application/json' }, '', {
+        ...OPTIONS,
+        rejectsOverlap: false,
+      });
     for (let siblings = 1; siblings <= 6; siblings++) await put();
     expect(await get()).toEqual([200]);
     await put();

@@ -88,7 +88,7 @@ describe('GET /kv/', () => {
   it('shows siblings', async () => {
     const { context } = (await opened.call('GET', '/kv/a')).json();
     await opened.put('/kv/a', { value: 2 }, { 'meridian-context': context });
-    await opened.put('/kv/a', { value: 3 }, { 'meridian-context': context });
+    await opened.put('/kv/a', { value: 3 }, { 'meridian-context': context, 'meridian-overlap': 'keep' });
     const [item] = (await page('limit=1')).items;
     expect(item).toMatchObject({ value: 3, conflict: true, siblings: [{ value: 3 }, { value: 2 }] });
   });

@@ -6,7 +6,7 @@ import { type TProperties, Type } from 'typebox';
 import { JsonWriter } from '../../json/writer.ts';
 import { type EditRequestBody, parseEdit } from '../../request/edit.ts';
 import type { RequestEnvelope } from '../../request/envelope.ts';
-import { Envelope, model, Problem, strictModel, stringEnum } from '../schemas.ts';
+import { Envelope, model, OVERLAPS, Problem, strictModel, stringEnum } from '../schemas.ts';
 import {
   CreateIfMissing,
   FieldRemovalMarker,
@@ -24,11 +24,14 @@ export type RequestedEditOperation = {
 
 export type RequestedOperation =
   | { readonly op: 'get'; readonly key: string }
-  | ({ readonly op: 'put'; readonly key: string } & RequestEnvelope)
-  | { readonly op: 'delete'; readonly key: string; readonly context?: string }
+  | ({ readonly op: 'put'; readonly key: string; readonly overlap?: string } & RequestEnvelope)
+  | { readonly op: 'delete'; readonly key: string; readonly context?: string; readonly overlap?: string }
   | RequestedEditOperation;
 
 export const ContextField = Type.Optional(Type.String({ description: 'Same as the header `Meridian-Context`.' }));
+export const OverlapField = Type.Optional(
+  stringEnum(OVERLAPS, { description: 'Same as the header `Meridian-Overlap`.' }),
+);
 
 const Result = model(
   'OperationResult',
@@ -61,10 +64,12 @@ export function operationSchema<Sent>(
 ) {
   const ttl = Type.Optional(NullableTtl);
   const create = Type.Optional(CreateIfMissing);
+  // Transactions need a strong namespace, which never keeps two values.
+  const overlap = namePrefix === 'Batch' ? { overlap: OverlapField } : undefined;
   const kinds: Readonly<Record<string, TProperties>> = {
     get: {},
-    put: { context: ContextField, ...ENVELOPE_FIELDS },
-    delete: { context: ContextField },
+    put: { context: ContextField, ...overlap, ...ENVELOPE_FIELDS },
+    delete: { context: ContextField, ...overlap },
     increment: { increment: Type.Optional(Increment), ...INCREMENT_BOUND_FIELDS, ttl, create },
     touch: { ttl: NullableTtl },
     merge: { merge: Merge, removeWith: Type.Optional(FieldRemovalMarker), create, ttl },

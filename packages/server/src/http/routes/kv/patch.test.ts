@@ -137,13 +137,13 @@ describe('PATCH /kv/{key}', () => {
     expect((await opened.call('OPTIONS', '/admin/wan')).headers['accept-patch']).toBeUndefined();
   });
 
-  it('ignores the context of a read, except with a merge, which could replace what its writer has not seen', async () => {
+  it('ignores the context of a read, except with a merge, which cannot keep what its writer has not seen', async () => {
     await opened.put('/kv/a', { value: 1 });
     const old = { 'meridian-context': 'c0' };
     expect(await outcome('{"increment":1}', old)).toEqual([200, 2]);
     expect(await outcome('{"ttl":60}', old)).toEqual([200, undefined]);
-    const rejected = await patch('{"merge":{"a":1}}', old);
-    expect(rejected.json()).toMatchObject({ status: 400, code: 'INVALID_PARAMETER', parameter: 'Meridian-Context' });
+    const rejected = await patch('{"merge":{"a":1}}', { ...old, 'meridian-overlap': 'keep' });
+    expect(rejected.json()).toMatchObject({ status: 400, code: 'INVALID_PARAMETER', parameter: 'Meridian-Overlap' });
     expect(await valueAt('/kv/a')).toBe(2);
   });
 

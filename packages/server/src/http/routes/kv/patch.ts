@@ -206,16 +206,16 @@ function fromQueryOrBody<Value>(
  * Whether an update must be rejected if the key was written since the read that returned `context`.
  *
  * Some programs send the context of their last read, or the overlap `refuse`, with every write. An increment or a TTL
- * change never replaces other writes, and so ignores both. A merge does replace them, and its writer may be relying on
- * a context alone to prevent that.
- * @throws INVALID_PARAMETER for such a merge
+ * change never replaces other writes, and so ignores both. A merge does replace them, so its context is a condition.
+ * @throws INVALID_PARAMETER for a merge with a context that asks to keep both writes
  */
 export function checksOverlap({ kind }: Edit, overlap: string | undefined, context: string | undefined): boolean {
   if (rejectedOverlapOf(overlap)) return kind === 'merge' || overlap !== 'refuse';
   if (kind !== 'merge' || context === undefined) return false;
+  if (overlap === undefined) return true;
   throw new MeridianError(
     'INVALID_PARAMETER',
-    'A merge cannot use "Meridian-Context" alone, because it always applies to the current value, not to the version that you read. Nothing was changed. Remove the header, or add "Meridian-Overlap: refuse-all" to reject the merge if the key was written since your read. In a strong namespace, you can use "If-Match" instead.',
-    { parameter: 'Meridian-Context' },
+    'A merge cannot keep both writes, because it always applies to the current value, not to the version that you read. Nothing was changed. Remove "Meridian-Overlap: keep" to reject the merge if the key was written since your read, or remove "Meridian-Context".',
+    { parameter: 'Meridian-Overlap' },
   );
 }

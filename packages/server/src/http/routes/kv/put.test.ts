@@ -119,11 +119,11 @@ describe('PUT /kv/{key}', () => {
     expect([compressed.statusCode, compressed.headers['accept-encoding']]).toEqual([415, 'zstd, gzip']);
   });
 
-  it('replaces the values in the context, and keeps concurrent ones', async () => {
+  it('replaces the values in the context, and keeps concurrent ones if it is asked to', async () => {
     await opened.put('/kv/cart', { value: 0 });
     const { context } = (await call('GET', '/kv/cart')).json();
     await opened.put('/kv/cart', { value: { items: 2 } }, { 'meridian-context': context });
-    await opened.put('/kv/cart', { value: { items: 3 } }, { 'meridian-context': context });
+    await opened.put('/kv/cart', { value: { items: 3 } }, { 'meridian-context': context, 'meridian-overlap': 'keep' });
     const shown = (await call('GET', '/kv/cart')).json();
     expect(shown).toMatchObject({ value: { items: 3 }, conflict: true });
     expect(shown.siblings.map((sibling: { value: unknown }) => sibling.value)).toEqual([{ items: 3 }, { items: 2 }]);

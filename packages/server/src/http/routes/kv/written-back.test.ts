@@ -14,6 +14,8 @@ const batch = async (operation: unknown) => (await post('/kv/batch', { operation
 const keep = (type: string, payload: string | Buffer) =>
   opened.call('PUT', '/kv/a', { headers: { 'content-type': type }, payload });
 
+const BESIDE = { 'meridian-overlap': 'keep' };
+
 describe('a response', () => {
   it.each([
     ['application/json', '{"value":{"n":12345678901234567890}}'],
@@ -43,7 +45,7 @@ describe('a response', () => {
     await opened.put('/kv/a', { value: 1 });
     const read = await get();
     await opened.put('/kv/a', { value: 2 });
-    await opened.put('/kv/a', { ...read, value: 'changed' });
+    await opened.put('/kv/a', { ...read, value: 'changed' }, BESIDE);
     const conflict = await get();
     expect(conflict.siblings.map(({ value }: { value: unknown }) => value)).toEqual(['changed', 2]);
     // Its reader may have looked at `value` only.
@@ -65,7 +67,7 @@ describe('a response', () => {
 
   it('has a context of the winner alone if it shows no other value', async () => {
     await keep('text/plain', 'one');
-    await opened.put('/kv/a', { value: 2, context: '' });
+    await opened.put('/kv/a', { value: 2, context: '' }, BESIDE);
     const raw = await opened.call('GET', '/kv/a?raw');
     const { siblings } = await get();
     expect(raw.headers['meridian-context']).toBe(siblings[0].valueContext);
@@ -77,11 +79,11 @@ describe('a response', () => {
     'can be the body of a DELETE, which keeps what its client has not named: %s',
     async (type) => {
       const remove = (body: unknown) =>
-        opened.call('DELETE', '/kv/a', { headers: { 'content-type': type }, payload: JSON.stringify(body) });
+        opened.call('DELETE', '/kv/a', { headers: { 'content-type': type, ...BESIDE }, payload: JSON.stringify(body) });
       await keep('text/plain', 'one');
       const { context } = await get();
-      await opened.put('/kv/a', { value: 2, context: '' });
-      await opened.put('/kv/a', { value: 3, context: '' });
+      await opened.put('/kv/a', { value: 2, context: '' }, BESIDE);
+      await opened.put('/kv/a', { value: 3, context: '' }, BESIDE);
       expect((await remove({ context })).statusCode).toBe(204);
       expect((await remove((await get()).siblings[0])).statusCode).toBe(204);
       expect(await get()).toMatchObject({ value: 2, conflict: false });
@@ -180,9 +182,9 @@ describe('the TTL of a value', () => {
     await opened.put(path, { value: 1, ttl: 1000 });
     const read = await get(path);
     expect((await opened.put(path, { ...read, value: 2 })).json().expiresAt).toBe(read.expiresAt);
-    const { expiresAt } = (await opened.put(path, { ...read, ttl: 5000 })).json();
+    const { expiresAt } = (await opened.put(path, { ...(await get(path)), ttl: 5000 })).json();
     expect(Date.parse(expiresAt) - Date.parse(read.expiresAt)).toBeGreaterThan(3_000_000);
-    expect((await opened.put(path, { ...read, ttl: null })).json().expiresAt).toBeNull();
+    expect((await opened.put(path, { ...(await get(path)), ttl: null })).json().expiresAt).toBeNull();
   });
 
   it('is unlimited with null, even if the namespace has a default', async () => {

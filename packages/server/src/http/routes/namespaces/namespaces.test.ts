@@ -173,7 +173,10 @@ describe('/namespaces/{ns}/ledger', () => {
   it('lists and restores hidden values', async () => {
     await put('/namespaces/last', { conflict: 'lww' });
     const path = '/namespaces/last/kv/a';
-    const unseen = { 'meridian-context': String((await opened.call('GET', path)).headers['meridian-context']) };
+    const unseen = {
+      'meridian-context': String((await opened.call('GET', path)).headers['meridian-context']),
+      'meridian-overlap': 'keep',
+    };
     const loser = (await opened.put(path, { value: { n: 1 } }, unseen)).json();
     const winner = (await opened.put(path, { value: { n: 2 } }, unseen)).json();
     const { items } = (await opened.call('GET', '/namespaces/last/ledger/?key=a')).json();

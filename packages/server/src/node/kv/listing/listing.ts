@@ -189,9 +189,10 @@ export class Listing implements ListingService {
     const page = await this.list(namespace, { ...range, withBodies: false, withConflicts: false }, options);
     // Only strong keys have a `version`. They are deleted without the listed context: with it, the delete is rejected
     // if the key has changed since the listing, so a hot counter would never be deleted.
+    const keepingLater = { ...options, rejectsOverlap: false } as const;
     const deleteListed = ({ key, context, version }: (typeof page.items)[number]) =>
       this.#keyValues
-        .delete(namespace, key, version === undefined ? context : undefined, options)
+        .delete(namespace, key, version === undefined ? context : undefined, keepingLater)
         .catch((error: unknown) => {
           // An eventual key's delete can be rejected too, if it has many hot counters. Repeat it without the context.
           if (!(error instanceof MeridianError && error.code === 'CONDITION_FAILED')) throw error;

@@ -117,7 +117,7 @@ export function computeNextRecord(
     throw changedSinceReadError(key);
 
   if (context && rejectsOverlap && writer.hasInterveningWrite(context, rejectsOverlap))
-    throw changedSinceReadError(key);
+    throw OVERWRITE_ERRORS[mutation?.kind === 'put' && writer.isDeletedSince(context) ? 'deleted' : 'overtaken'](key);
   // Whether the client has read writes that have not reached this store, whatever the mutation. A delete must then
   // store a tombstone even if there is no value here, or those writes would survive it.
   const deletesUnseen = context !== undefined && !descends(baseRecord?.vector ?? EMPTY_VECTOR, coveringVector(context));
@@ -312,7 +312,7 @@ function deletedSinceReadError(key: RecordKey): MeridianError {
 export function changedSinceReadError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'The key has changed since it was read. Nothing was written. Read the key again, then retry.',
+    'The key has changed since it was read. Nothing was written. Read the key again, then retry. To store concurrent values instead, set the overlap to "keep".',
     {
       key: plainKeyOf(key),
     },

@@ -111,8 +111,8 @@ describe('a large value', () => {
       await namespaces.put('last', { conflict: 'lww' }, optionsOf());
       await cluster.settle();
       for (const namespace of ['default', 'last']) {
-        await cluster.put('us-1', 'key', SMALL, { in: namespace, context: '' });
-        await cluster.put('us-1', 'key', LARGE, { in: namespace, context: '' });
+        await cluster.put('us-1', 'key', SMALL, { in: namespace, context: '', rejectsOverlap: false });
+        await cluster.put('us-1', 'key', LARGE, { in: namespace, context: '', rejectsOverlap: false });
       }
       expect(await cluster.get('us-1', 'key', { acceptsCompressed: () => true })).toEqual([LARGE, SMALL]);
       await cluster.put('us-1', 'key', 'next', { in: 'last' });
@@ -178,7 +178,8 @@ describe('a large value', () => {
       const second = await changeFeed.after(first.upTo, 99, 'default');
       expect([first, second].map(({ changes }) => changes.map(({ record }) => record.key))).toEqual([['a'], ['b']]);
       const codes = [];
-      for (let at = 0; at < 12; at++) codes.push(await codeOf(cluster.put('eu-1', 'a', value, { context: '' })));
+      for (let at = 0; at < 12; at++)
+        codes.push(await codeOf(cluster.put('eu-1', 'a', value, { context: '', rejectsOverlap: false })));
       expect(codes.slice(-2)).toEqual(['no error', 'VALUE_TOO_LARGE']);
     }));
 });

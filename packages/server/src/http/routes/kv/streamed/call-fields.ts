@@ -6,7 +6,8 @@ import { Type } from 'typebox';
 import type { RequestOptions } from '../../../../node/service/request.ts';
 import { BATCH_OPERATIONS_MAX } from '../../../limits.ts';
 import { rejectedOverlapOf } from '../../../request/call.ts';
-import { OverwriteHeaders, strictModel, stringEnum } from '../../schemas.ts';
+import { strictModel, stringEnum } from '../../schemas.ts';
+import { OverlapField } from '../operations.ts';
 
 export interface WithCall {
   readonly call?: CallFields;
@@ -28,7 +29,7 @@ export const CallField = Type.Optional(
     {
       ...COMMON_FIELDS,
       context: Type.Optional(Type.String()),
-      overlap: Type.Optional(OverwriteHeaders.properties['Meridian-Overlap']),
+      overlap: OverlapField,
       ifMatch: Type.Optional(Type.String()),
       ifNoneMatch: Type.Optional(stringEnum(['*'])),
       create: Type.Optional(Type.Boolean()),
@@ -61,6 +62,6 @@ export function optionsOfCall(batch: RequestOptions, sessions: readonly string[]
   const rejectsOverlap = rejectedOverlapOf(call.overlap);
   const conditions =
     (ifMatch ?? ifNoneMatch ?? idempotencyKey) === undefined ? undefined : { ifMatch, ifNoneMatch, idempotencyKey };
-  if (session === 0 && !rejectsOverlap && !conditions) return batch;
+  if (session === 0 && rejectsOverlap === undefined && !conditions) return batch;
   return { ...batch, session: sessions[session], rejectsOverlap, conditions };
 }

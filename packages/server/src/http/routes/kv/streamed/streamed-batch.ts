@@ -71,6 +71,7 @@ export class StreamedBatch {
       key,
       action: call?.create && action.kind === 'put' ? { kind: 'create', value: action.value } : action,
       context: ignoresContext ? undefined : context,
+      rejectsOverlap: planned.rejectsOverlap,
       at,
       lane: call?.lane,
       onOutcome: this.#respond,
