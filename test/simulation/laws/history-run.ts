@@ -113,7 +113,7 @@ export class HistoryRun {
       this.#write(at, `put ${brief(body)}`, this.#overwrite(body, endMs), about);
     },
     delete: ({ at }) => {
-      if (!holdsValue(this.#replicas[at]!.record)) return;
+      if (!this.#history.isLww && !holdsValue(this.#replicas[at]!.record)) return;
       this.#write(at, 'delete', this.#overwrite(null, NEVER), DELETE);
     },
     read: (step) => this.#read(step),

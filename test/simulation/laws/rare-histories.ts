@@ -1,6 +1,10 @@
 /** Histories that once broke a law, and that the random ones seldom reach. `history-text.ts` explains their form. */
 export const RARE_HISTORIES: readonly (readonly [about: string, history: string])[] = [
   [
+    'a second delete after the touch of a deleted counter',
+    'limiter, lww: hit at 1 sending to 0 rank 2; hit at 0 to 1; delete at 1',
+  ],
+  [
     'a write-back of a field that a put has won',
     `versions, lww: put a=v0 at 0; heal; read at 2 client 1 valueContext; merge b=v3 at 1; merge b=v4 at 0;
     send at 1 to 0; read at 0; read at 1; heal; send at 2 to 1; save a=v10 at 0; merge a=v11 at 1;

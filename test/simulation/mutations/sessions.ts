@@ -11,6 +11,11 @@ export const SESSION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [{ file: `${NODE}/wiring/background-tasks.ts`, find: 'sender.sendClaims(last) && ', replacement: '' }],
     foundBy: scenario('sessions', 'gracefulStopBlocksNoSession'),
   },
+  'watch-ignores-session': {
+    rule: 'a watch at the level session starts with the writes of its session',
+    edits: [{ file: `${NODE}/watch/watches.ts`, find: "options.level === 'session'", replacement: 'false' }],
+    foundBy: scenario('sessions', 'watchStartsWithWritesOfSession'),
+  },
   'claims-wait-for-heartbeat': {
     rule: 'a store that serves sessions tells its whole region about each write at once',
     edits: [{ file: `${NODE}/eventual/awaited-claims.ts`, find: 'this.#streams.sendToRegionNow();', replacement: ';' }],

@@ -40,6 +40,7 @@ import { SLOW_PART_MUTATIONS } from './slow-parts.ts';
 import { SMALL_RECORD_MUTATIONS } from './small-records.ts';
 import { STEP_MUTATIONS } from './steps.ts';
 import { TRANSACTION_MUTATIONS } from './transactions.ts';
+import { UNSEEN_DELETE_MUTATIONS } from './unseen-deletes.ts';
 import { VOTER_MUTATIONS } from './voters.ts';
 import { WATCH_MUTATIONS } from './watch.ts';
 
@@ -86,5 +87,6 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   ...SLEEP_MUTATIONS,
   ...LEFTOVER_MUTATIONS,
   ...VOTER_MUTATIONS,
+  ...UNSEEN_DELETE_MUTATIONS,
   ...MALFORMED_CALL_MUTATIONS,
 };

@@ -4,6 +4,7 @@ import { deepStrictEqual, match, ok } from 'node:assert';
 import type { MeridianError } from '@meridian/core/base/errors';
 import { codeOf, onCluster, optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { createNamespace, isolate } from './staging.testing.ts';
+import { Watcher } from './watcher.testing.ts';
 
 const KEYS = Array.from({ length: 40 }, (_none, at) => `key-${at}`);
 /** The longest time from a retirement until sessions go on, with a small amount of data. */
@@ -179,5 +180,18 @@ export function lostDiskBesideRetiredStore(): Promise<void> {
     await cluster.start('ap-1');
     await cluster.time.sleep(30_000);
     deepStrictEqual(await readInSession(cluster, key, session), ['old']);
+  });
+}
+
+/** A watch at the level `session` starts with a write that is still on its way to the watcher's region. */
+export function watchStartsWithWritesOfSession(): Promise<void> {
+  return onCluster({ us: 1, ap: 2 }, async (cluster) => {
+    for (const node of ['ap-1', 'ap-2']) {
+      const { head } = await cluster.put('us-1', `login at ${node}`, 'ada');
+      const watcher = new Watcher(cluster);
+      await watcher.connect(node, { level: 'session', session: head.session });
+      ok(watcher.has(`login at ${node}`), 'a watch starts without a write of its session');
+      watcher.leave();
+    }
   });
 }

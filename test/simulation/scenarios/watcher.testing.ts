@@ -1,4 +1,5 @@
 import type { MeridianError } from '@meridian/core/base/errors';
+import type { RequestOptions } from '@meridian/server/node/service/request';
 import type { Watch, WatchEvent } from '@meridian/server/node/service/watch';
 import { optionsOf, type TestCluster } from '../../../packages/server/src/node/cluster.testing.ts';
 import { until } from './staging.testing.ts';
@@ -10,6 +11,8 @@ export class Watcher {
   readonly resets: string[] = [];
   /** The codes of the errors with which nodes have ended its watches. */
   readonly failures: string[] = [];
+  /** The keys of its `delete` events. */
+  readonly deletedKeys: string[] = [];
   moves = 0;
   stalenessMs: number | null = null;
   readonly #cluster: TestCluster;
@@ -34,8 +37,8 @@ export class Watcher {
   }
 
   /** Leaves its node for this one, and returns once it has caught up there. */
-  connect(node: string): Promise<void> {
-    return this.#open(node, 'ready', false);
+  connect(node: string, options: Partial<RequestOptions> = {}): Promise<void> {
+    return this.#open(node, 'ready', false, options);
   }
 
   /** Leaves its node for this one, and loses the connection right after the first batch with an event of this type. */
@@ -49,7 +52,12 @@ export class Watcher {
     this.#watch = undefined;
   }
 
-  async #open(node: string, awaited: WatchEvent['type'], isLast: boolean): Promise<void> {
+  async #open(
+    node: string,
+    awaited: WatchEvent['type'],
+    isLast: boolean,
+    options: Partial<RequestOptions> = {},
+  ): Promise<void> {
     this.leave();
     let hasCome = false;
     const send = (events: readonly WatchEvent[], cursor: string | undefined): void => {
@@ -71,7 +79,7 @@ export class Watcher {
       onRoom: () => undefined,
       fail: (error: unknown) => void this.failures.push((error as MeridianError).code),
     };
-    this.#watch = await this.#cluster.node(node).service.watches.open(this.#namespace, asked, sink, optionsOf());
+    this.#watch = await this.#cluster.node(node).service.watches.open(this.#namespace, asked, sink, optionsOf(options));
     await until(this.#cluster, `${node} sends ${awaited}`, () => hasCome);
   }
 
@@ -81,6 +89,8 @@ export class Watcher {
     if (event.type === 'moved') this.moves += 1;
     if ('stalenessMs' in event) this.stalenessMs = event.stalenessMs;
     if (event.type === 'put') this.#keys.add(event.key);
-    if (event.type === 'delete') this.#keys.delete(event.key);
+    if (event.type !== 'delete') return;
+    this.#keys.delete(event.key);
+    this.deletedKeys.push(event.key);
   }
 }

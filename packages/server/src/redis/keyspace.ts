@@ -186,10 +186,16 @@ export class Keyspace {
     return Math.max(bytes, Math.min(DECODED_FIELDS_FACTOR * bytes, this.frontEnd.limits.connectionBytesMax));
   }
 
-  /** Creates a working copy of a key. A read-only copy needs no `namespace`, which only supplies the default TTL. */
+  /** Creates a working copy of a key. A read-only copy needs no `namespace`, which affects only its writes. */
   createWorkingCopy(found: KeyReadResult | undefined, namespace?: Namespace, nowMs = this.nowMs()): WorkingCopy {
     const seconds = namespace?.defaultTtlSeconds;
-    return new WorkingCopy(found?.values[0], nowMs, seconds ? seconds * 1_000 : null, this.frontEnd.limits);
+    return new WorkingCopy(
+      found?.values[0],
+      nowMs,
+      seconds ? seconds * 1_000 : null,
+      this.frontEnd.limits,
+      namespace?.conflict === 'lww',
+    );
   }
 
   put(key: string, value: PutValue): Promise<KeyWriteResult> {

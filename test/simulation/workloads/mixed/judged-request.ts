@@ -277,7 +277,7 @@ export class JudgedRequest implements Listener {
         .shownIn(vector, nowMs)
         .slice(0, spellings?.length)
         .map((value, at) => ({ ...value, spelling: spellings?.[at] }));
-      drafts.set(key, new Draft(values, nowMs, defaultTtlMsOf(history.namespace)));
+      drafts.set(key, new Draft(values, nowMs, defaultTtlMsOf(history.namespace), history.isLww));
     }
     const { play, playApart = play } = this.operation;
     const reply: Expected = replyOf(() =>

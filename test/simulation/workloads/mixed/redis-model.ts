@@ -56,6 +56,7 @@ function set(draft: Draft, to: string, options: readonly string[]): Reply {
 
 function remove(draft: Draft): number {
   const existed = Number(draft.winner !== undefined);
+  draft.isDeleteRequested = true;
   draft.take({ kind: 'delete', context: 'read' });
   return existed;
 }
@@ -72,8 +73,11 @@ function expire(draft: Draft, endMs: number, condition?: string): number {
 
 const expiring =
   (unit: string): Model =>
-  (draft, [time, condition]) =>
-    expire(draft, endIn([unit, time], draft) as number, condition);
+  (draft, [time, condition]) => {
+    const endMs = endIn([unit, time], draft) as number;
+    const deletesUnseen = draft.isLww && !draft.winner && !condition && endMs <= draft.nowMs;
+    return deletesUnseen ? remove(draft) : expire(draft, endMs, condition);
+  };
 
 const telling =
   (unitMs: number, isAbsolute: boolean): Model =>
@@ -115,7 +119,7 @@ function takeOut(draft: Draft, type: Collection, names: readonly string[]): numb
   const entries = Object.keys(entriesIn(draft, type));
   const taken = entries.filter((name) => names.includes(name));
   if (taken.length === 0) return 0;
-  if (taken.length === entries.length) remove(draft);
+  if (taken.length === entries.length) draft.take({ kind: 'delete', context: 'read' });
   else
     draft.take({ kind: 'merge', type, patch: Object.fromEntries(taken.map((name) => [name, null])), creates: false });
   return taken.length;
@@ -144,7 +148,7 @@ export const REDIS_MODEL: Readonly<Record<string, Model>> = {
   GETSET: (draft, [to]) => set(draft, to, ['GET']),
   GETDEL: (draft) => {
     const old = stringIn(draft);
-    if (old !== null) remove(draft);
+    if (old !== null || draft.isLww) remove(draft);
     return old;
   },
   GETEX: (draft, options) => {

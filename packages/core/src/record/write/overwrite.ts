@@ -14,7 +14,7 @@ import { EARLIEST_INCARNATION, EMPTY_DIGEST_LIST } from '../causality/causal-met
 import { type Context, coveringVector, hasSeen, restrictContextTo, SELECT_BY_DOT } from '../causality/context.ts';
 import { sameDot } from '../causality/dot.ts';
 import { covers, descends, EMPTY_VECTOR, join, type VersionVector } from '../causality/version-vector.ts';
-import { type CrdtEntry, groupByPath, neverToNull } from '../entries/crdt-entry.ts';
+import { type CrdtEntry, groupByPath, NEVER, neverToNull } from '../entries/crdt-entry.ts';
 import { decodePageChanges } from '../entries/crdt-table.ts';
 import { earlyMarkPathOf } from '../entries/early-marks.ts';
 import type { Sibling } from '../entries/record.ts';
@@ -160,10 +160,12 @@ function replacedLosers(key: KeyView, context: Context | undefined, seen: Contex
  * The expiry time for a delete's tombstone: when the key would have expired, or `null` for never. Increments that
  * survive the delete expire then (rule 6). A winner without `sources` consists only of changes.
  */
-function formerExpiryOf({ parts, values }: KeyView): number | null {
+function formerExpiryOf({ parts, values, viewOptions }: KeyView): number | null {
   const [winner] = values;
   if (winner) return winner.expiresAtMs ?? (winner.sources.length === 0 ? impliedExpiryIn(parts.changes) : null);
-  return parts.expiryTimes.length > 0 ? neverToNull(Math.max(...parts.expiryTimes)) : null;
+  if (parts.expiryTimes.length > 0) return neverToNull(Math.max(...parts.expiryTimes));
+  // Under last writer wins, a deleted key can be deleted again. That must not extend the life of the survivors.
+  return viewOptions.isLww ? neverToNull(parts.changesExpiryMs([], true) || NEVER) : null;
 }
 
 /**

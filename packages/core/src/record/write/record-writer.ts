@@ -272,7 +272,10 @@ export class RecordWriter {
     const value = { body, contentType, expiresAtMs, session, causal };
     const { dot, wallMs } = writing;
     const mayLeaveMarks = context?.totals?.size || context?.fieldTotals;
-    if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded)
+    // Only `overwrite` passes on the expiry time of an earlier tombstone.
+    const keepsExpiry =
+      !body && this.#viewOptions.isLww && record?.siblings.some((one) => !one.body && one.expiresAtMs !== null);
+    if ((!record || isPlainRecord(record)) && !mayLeaveMarks && !folded && !keepsExpiry)
       this.#advance({ record: updateRecord(record, context, value, dot, wallMs, rules.ledgerPolicy), dot });
     else this.#advance(overwrite(this.#view, context, value, writing, rules, folded));
   }

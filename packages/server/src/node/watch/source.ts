@@ -288,6 +288,7 @@ export class WatchSource {
    */
   #admitRow(row: PageRow, clockMs: number): boolean {
     invariant(!isIdempotencyRecordKey(row.key), 'rule 9 of transactions: watchers get no idempotency records');
+    if (this.#context.localStore.blindDeletes.has(row.key, row.record)) return false;
     const isIntact = isReadable(row.record);
     if (isIntact) this.#partialExpiries.onServed(row, clockMs);
     else this.#context.localStore.onCorrupt(row.key);

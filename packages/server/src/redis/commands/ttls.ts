@@ -53,6 +53,7 @@ function expireCommand(name: string, unit: ExpiryUnit): Command {
     const expiry = parseExpiry(name, unit, time, true);
     const onCopy = (copy: WorkingCopy): Reply => {
       const atMs = absoluteExpiryMs(expiry, copy.nowMs);
+      if (conditions.length === 0 && atMs <= copy.nowMs) return Number(copy.delete());
       if (
         !copy.type ||
         !conditions.every((condition) => CONDITIONS.get(condition)?.(copy.expiresAtMs ?? Infinity, atMs))

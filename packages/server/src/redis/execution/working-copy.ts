@@ -54,6 +54,12 @@ export class WorkingCopy {
   #type: ValueType | undefined;
   /** Whether the value that was read has been deleted, so that the key's current value is a new one. */
   #wasDeleted = false;
+  /**
+   * Whether the key must be deleted even if it had no value. Under last writer wins, a delete also wins over earlier
+   * writes that have not arrived yet.
+   */
+  #deletesUnseen = false;
+  readonly #isLastWriterWins: boolean;
   /** `null` if the key never expires. */
   #expiresAtMs: number | null;
   /** When the key would expire if no command had set a TTL: as read, or for a new value by the namespace's default. */
@@ -72,8 +78,10 @@ export class WorkingCopy {
     nowMs: number,
     defaultTtlMs: number | null,
     limits: Pick<RespLimits, 'valueBytesMax' | 'fieldsMax'>,
+    isLastWriterWins = false,
   ) {
     this.nowMs = nowMs;
+    this.#isLastWriterWins = isLastWriterWins;
     this.#hadValue = read !== undefined;
     this.#baseValue = read;
     this.#defaultTtlMs = defaultTtlMs;
@@ -178,7 +186,7 @@ export class WorkingCopy {
   }
 
   #beginNewValue(type: ValueType): void {
-    this.delete();
+    this.#dropValue();
     this.#type = type;
     this.#expiresAtMs = this.#defaultTtlMs === null ? null : this.nowMs + this.#defaultTtlMs;
     this.#defaultExpiresAtMs = this.#expiresAtMs;
@@ -197,10 +205,15 @@ export class WorkingCopy {
   /** Returns whether there was a value. */
   delete(): boolean {
     const existed = this.type !== undefined;
+    this.#dropValue();
+    this.#deletesUnseen = this.#isLastWriterWins;
+    return existed;
+  }
+
+  #dropValue(): void {
     this.#type = this.#changedText = this.#fields = this.#baseValue = undefined;
     this.#wasDeleted = true;
     this.#isCopied = false;
-    return existed;
   }
 
   /** Replaces the value and its TTL with those of another key, which must have a value. */
@@ -221,7 +234,7 @@ export class WorkingCopy {
    * @throws RedisError if the value has become too large
    */
   *computeWrites(writtenAtMs = this.nowMs): Coroutine<Omit<UpdaterDecision<unknown>, 'result'>> {
-    const deletion = this.#hadValue ? DELETE : undefined;
+    const deletion = this.#hadValue || this.#deletesUnseen ? DELETE : undefined;
     if (!this.type) return { mutation: deletion };
     const { assignedText, incrementSum, isDecimal } = this.#changedText ?? {};
     const edits: Edit[] =

@@ -52,11 +52,15 @@ export class Draft {
   steps: readonly Step[] = [];
   /** A touch that has found no value. A deleted key may still keep its TTL. */
   missedTouch: Step | undefined;
+  /** Whether a Redis command has deleted the key, or would have if it had a value. Taking the last entry does not count. */
+  isDeleteRequested = false;
+  readonly isLww: boolean;
   /** What the key showed at first. */
   readonly before: readonly Shown[];
   #values: readonly Shown[];
 
-  constructor(values: readonly Shown[], nowMs: number, defaultTtlMs: number) {
+  constructor(values: readonly Shown[], nowMs: number, defaultTtlMs: number, isLww = false) {
+    this.isLww = isLww;
     this.before = values;
     this.#values = values;
     this.nowMs = nowMs;

@@ -208,7 +208,9 @@ class Write {
       this.#writeBeside(step, seen, causal);
       return;
     }
-    const hasChanges = this.#writer.hasChanges || this.facts.length > 0 || seen?.hasTotals;
+    const keepsEnd =
+      isLww && step.kind === 'delete' && ofKind(this.#standing, 'tombstone').some((one) => one.endMs !== NEVER);
+    const hasChanges = this.#writer.hasChanges || this.facts.length > 0 || seen?.hasTotals || keepsEnd;
     const [values, endMs] = [this.#values(), hasChanges ? endOfKey(this.#standing, nowMs, isLww) : NEVER];
     const wasReadBefore = (fact: Fact) =>
       isLww && Boolean(hasChanges) && step.kind === 'delete' && causal.past.has(fact);

@@ -194,5 +194,10 @@ export function endOfKey(facts: readonly Fact[], nowMs: number, isLww: boolean):
     return winner.endMs === NEVER && !winner.base && ending.length > 0 ? longest(ending) : winner.endMs;
   }
   const ended = [...wholeValues(facts, 0, false, isLww), ...wholeValues(facts, 0, true, isLww)];
-  return ended.length > 0 ? longest(ended) : NEVER;
+  if (ended.length > 0 || !isLww) return ended.length > 0 ? longest(ended) : NEVER;
+  // Where the last writer wins, a deleted key can be deleted again, and keeps its end.
+  const [sinceMs] = presentIncarnation(facts);
+  const present = ofKind(facts, 'ttl', 'tombstone').filter(({ incarnation }) => incarnation[1] >= sinceMs);
+  const endMs = endOfChanges([], present, isLww);
+  return endMs > 0 ? endMs : NEVER;
 }

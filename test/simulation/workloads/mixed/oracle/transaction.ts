@@ -6,8 +6,17 @@ import type { Fields, Json } from './values.ts';
  * The steps that a Redis transaction writes: its net effect. Nothing before its last put or delete is written, and a put takes the last
  * TTL as its own.
  */
-export function netSteps({ steps, before, winner, nowMs, defaultEndMs }: Draft): readonly Step[] {
-  const deletion: Step[] = before.length > 0 ? [{ kind: 'delete', context: 'read' }] : [];
+export function netSteps({
+  steps,
+  before,
+  winner,
+  nowMs,
+  defaultEndMs,
+  isLww,
+  isDeleteRequested,
+}: Draft): readonly Step[] {
+  const isDeleted = isDeleteRequested || steps.some((step) => step.kind === 'touch' && step.endMs <= nowMs);
+  const deletion: Step[] = before.length > 0 || (isLww && isDeleted) ? [{ kind: 'delete', context: 'read' }] : [];
   if (!winner) return deletion;
   const from = steps.findLastIndex(
     (step) => step.kind === 'put' || step.kind === 'delete' || (step.kind === 'touch' && step.endMs <= nowMs),

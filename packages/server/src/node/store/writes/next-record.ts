@@ -77,6 +77,8 @@ export interface StoredKey {
    * that garbage collection has removed.
    */
   readonly baseRecord: VersionedRecord | undefined;
+  /** Set for a delete if other stores hold the key too, and so may have writes that have not arrived here. */
+  readonly isReplicated: boolean;
 }
 
 /**
@@ -121,11 +123,13 @@ export function computeNextRecord(
   // Whether the client has read writes that have not reached this store, whatever the mutation. A delete must then
   // store a tombstone even if there is no value here, or those writes would survive it.
   const deletesUnseen = context !== undefined && !descends(baseRecord?.vector ?? EMPTY_VECTOR, coveringVector(context));
+  // Under last writer wins, the tombstone must also win over earlier writes that neither client nor store has seen.
+  const mayHideUnseen = parameters.ledgerPolicy !== undefined && stored.isReplicated;
   // A delete also replaces a corrupt record, and an expired value, so that its bytes are removed from all replicas. The
   // result still reports that there was no value.
   const mustApplyMutation =
     mutation?.kind === 'delete'
-      ? deletesUnseen || holdsValue(baseRecord) || (stored.bytes !== undefined && !storedRecord)
+      ? deletesUnseen || holdsValue(baseRecord) || (stored.bytes !== undefined && !storedRecord) || mayHideUnseen
       : mutation !== undefined && appliesTo(mutation, hadValue);
   let writtenValue: Pick<EditedRecord, 'expiresAtMs' | 'counter'> | undefined;
   if (mustApplyMutation && mutation?.kind === 'edit')
