@@ -60,9 +60,9 @@ chaos: setup
 ## Measure latency and throughput. Options: ONLY (one part), ROUNDS
 bench: setup
 	@npm run --silent bench -- $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS))
-## Measure what an application notices of restarts, crashes and layout changes. Options: FRONT, ONLY
+## Measure what an application notices of restarts, crashes and layout changes. Options: FRONT, REPLICAS, ONLY
 uptime: setup
-	@exec npm run --silent uptime -- $(if $(FRONT),--front $(FRONT)) $(if $(ONLY),--only $(ONLY))
+	@exec npm run --silent uptime -- $(if $(FRONT),--front $(FRONT)) $(if $(REPLICAS),--replicas $(REPLICAS)) $(if $(ONLY),--only $(ONLY))
 ## Compare CPU time with the last release. Options: OLD (a built checkout), ONLY, ROUNDS
 duel: setup
 	@exec npm run --silent duel -- $(if $(OLD),--old $(OLD)) $(if $(ONLY),--only $(ONLY)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(LENGTH),--length $(LENGTH))

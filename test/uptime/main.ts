@@ -9,6 +9,7 @@ const HELP = `Measures the failed calls and the longest pauses of an application
 
   --front NAME,NAME  ${FRONT_NAMES.join(', ')} (default: all)
   --only NAME,NAME   ${EVENTS.join(', ')} (default: all)
+  --replicas N       1, 2 or 3 replicas of an eventual key in the application's region (default: 1)
   --json             print the figures of each kind of call, and the errors`;
 
 function chosen<Name extends string>(flag: string, given: string | undefined, names: readonly Name[]): readonly Name[] {
@@ -33,6 +34,7 @@ const { values } = parseArgs({
   options: {
     front: { type: 'string' },
     only: { type: 'string' },
+    replicas: { type: 'string', default: '1' },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
@@ -42,13 +44,15 @@ if (values.help) {
   process.exit(0);
 }
 const [fronts, events] = [chosen('front', values.front, FRONT_NAMES), chosen('only', values.only, EVENTS)];
+const replicas = Number(chosen('replicas', values.replicas, ['1', '2', '3'])[0]);
 process.once('SIGINT', () => process.exit(130));
 
 if (!values.json)
   console.log(`| front | event | calls | failed | in doubt | longest get | longest call |\n|${' --- |'.repeat(7)}`);
 for (const front of fronts) {
-  await using deployment = await Deployment.start(front);
-  for (const event of events) {
+  await using deployment = await Deployment.start(front, replicas);
+  // That front has only one endpoint, which a rolling restart would take away.
+  for (const event of events.filter((name) => front !== 'neighbour' || name !== 'rolling-restart')) {
     const noticed = await deployment.measure(event);
     const { tallies, errors, wrongResults } = noticed;
     if (values.json)

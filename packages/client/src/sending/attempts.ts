@@ -36,6 +36,8 @@ export interface AttemptSettings {
   readonly slot?: Slot | undefined;
   /** Whether to keep retrying until the timeout while no node is reachable, or all report that they did nothing. */
   readonly retryUnsent?: boolean | undefined;
+  /** As in `HttpRequest`. */
+  readonly isRoutedWrite?: boolean | undefined;
   /** If set, a slow read is hedged once at the sole endpoint, provided that this budget allows it. */
   readonly hedgeBudget?: HedgeBudget | undefined;
 }
@@ -65,6 +67,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
   readonly #firstSlot: Slot | undefined;
   readonly #batchAttempt: BatchAttempt | undefined;
   readonly #hedgeBudget: HedgeBudget | undefined;
+  readonly #isRoutedWrite: boolean | undefined;
   readonly #attempts: TrackedAttempt[] = [];
   /** Aborts the remaining attempts once the call ends. Not needed for a call that never has two attempts in flight. */
   readonly #cancellation: Cancellation | undefined;
@@ -86,6 +89,7 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     this.#firstSlot = slot;
     this.#batchAttempt = batchAttempt;
     this.#hedgeBudget = hedgeBudget;
+    this.#isRoutedWrite = pace.isRoutedWrite;
     this.#call = {
       kind,
       nodeCount: nodes.length,
@@ -154,7 +158,14 @@ export class Attempts<Node extends TargetNode = HttpConnection> {
     const slot = isFirst ? this.#firstSlot : undefined;
     const timeoutMs = isFirst ? this.#call.timeoutMs : this.#call.deadlineMs - nowMs;
     const node = this.#nodes[attempt.node] as Node;
-    const request = { ...this.#request, timeoutMs, isRetry, isLookup, wantsNewConnection: isHedge };
+    const request = {
+      ...this.#request,
+      timeoutMs,
+      isRetry,
+      isLookup,
+      wantsNewConnection: isHedge,
+      isRoutedWrite: this.#isRoutedWrite,
+    };
     attempt.sentAtMs = nowMs;
     // The hedging delay runs from when the request leaves the client's queue until the response headers arrive.
     if (this.#cancellation) {

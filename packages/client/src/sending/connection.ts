@@ -38,6 +38,8 @@ export class HttpConnection implements Sender {
   readonly liveness = new Liveness();
   readonly #timeoutMs: number;
   readonly #transport: Transport;
+  /** Ends the wait of each routed write that is in flight. */
+  readonly #routedWrites = new Set<() => void>();
   /** Until this time, requests use the plain form. */
   #plainFormUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -65,6 +67,11 @@ export class HttpConnection implements Sender {
       if (request.method !== 'GET' || classifySendError(error, 'read') !== 'broken') throw error;
       return this.attempt({ ...request, timeoutMs: deadlineMs - performance.now() });
     }
+  }
+
+  /** Ends the routed writes that are in flight, as if they had timed out. A node drops a write whose connection has closed. */
+  abandonRoutedWrites(): void {
+    for (const abandon of this.#routedWrites) abandon();
   }
 
   /**
@@ -158,6 +165,11 @@ export class HttpConnection implements Sender {
     let timer = setTimeout(giveUp, timerDelayMs(allowedMs));
     const abort = (): void => exchange.abort();
     signal?.addEventListener('abort', abort);
+    const abandon = (): void => {
+      allowedMs = performance.now() - startedMs;
+      giveUp();
+    };
+    if (request.isRoutedWrite) this.#routedWrites.add(abandon);
     try {
       const response = await exchange.response;
       if (request.method !== 'GET' && !request.batch && isCutShort(response))
@@ -181,6 +193,7 @@ export class HttpConnection implements Sender {
       );
     } finally {
       clearTimeout(timer);
+      this.#routedWrites.delete(abandon);
       signal?.removeEventListener('abort', abort);
     }
   }

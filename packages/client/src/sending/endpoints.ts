@@ -6,7 +6,7 @@
 // - The client leaves a node that is draining, and returns when it is ready again (`home.ts`).
 // Each node has a limited number of *slots*, which are permits for one in-flight request each.
 
-import { isDraining } from '../http/endings.ts';
+import { classifyRequest, isDraining } from '../http/endings.ts';
 import type { HttpRequest, HttpResponse, Sender } from '../http/messages.ts';
 import { computeHedgingDelayMs, SLOW_MS } from '../http/retry-policy.ts';
 import type { Signal } from '../runtime/cancellation.ts';
@@ -15,6 +15,7 @@ import { pause } from '../runtime/timers.ts';
 import type { Network } from '../transport/transport.ts';
 import { type AttemptSettings, Attempts, type Served } from './attempts.ts';
 import { HttpConnection, slotRequestOf } from './connection.ts';
+import { FrozenNodes } from './frozen-nodes.ts';
 import { HedgeBudget } from './hedge-budget.ts';
 import { Holders } from './holders.ts';
 import { Home, hasReadyNode, NEAR_MS, READINESS_PROBE } from './home.ts';
@@ -109,6 +110,7 @@ export class Endpoints implements Sender {
   readonly #timeoutMs: number;
   readonly #retryUnsent: boolean;
   readonly #holders = new Holders();
+  readonly #frozenNodes = new FrozenNodes();
   readonly #home = new Home((node) => this.#prefer(node));
   /** The preferred node is first. */
   #nodes: readonly HttpConnection[];
@@ -160,6 +162,8 @@ export class Endpoints implements Sender {
         patienceMs,
         slot,
         retryUnsent: this.#retryUnsent,
+        // Other kinds of call go on at the next node.
+        isRoutedWrite: classifyRequest(request) === 'identified' && this.#holders.routes(request),
       };
       if (request.signal?.aborted) slot?.release();
       return isForHolder ? this.#sendToHolder(nodes, request, pace) : this.#sendToPreferred(nodes, request, pace);
@@ -178,7 +182,11 @@ export class Endpoints implements Sender {
       this.#holders.forget(holder);
       holder.slots.dismiss();
     };
-    const slowTimer = setTimeout(dropHolder, SLOW_MS + (request.holdMs ?? 0));
+    const onSlow = (): void => {
+      dropHolder();
+      if (pace.isRoutedWrite) this.#frozenNodes.check(holder, nodes);
+    };
+    const slowTimer = setTimeout(onSlow, SLOW_MS + (request.holdMs ?? 0));
     try {
       const { answer: response, node } = await new Attempts(nodes, request, pace).run();
       if (node !== holder || response.status >= 500 || isDraining(response)) dropHolder();
@@ -205,7 +213,13 @@ export class Endpoints implements Sender {
     // the node has responded to nothing in the meantime. Its failure detector, `liveness`, then suspects it.
     const responseCount = nodes[0]?.liveness.responseCount ?? 0;
     // React to a slow node well before the timeout, so that later requests can avoid it.
-    const slowTimer = setTimeout(() => this.#onSlow(nodes[0], responseCount), SLOW_MS + (request.holdMs ?? 0));
+    const onSlow = (): void => {
+      this.#onSlow(nodes[0], responseCount);
+      if (!pace.isRoutedWrite || !nodes[0]) return;
+      this.#holders.forget(nodes[0]);
+      this.#frozenNodes.check(nodes[0], nodes);
+    };
+    const slowTimer = setTimeout(onSlow, SLOW_MS + (request.holdMs ?? 0));
     try {
       const served = await new Attempts(nodes, request, pace).run();
       const { answer: response, node } = served;

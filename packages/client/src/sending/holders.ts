@@ -1,4 +1,5 @@
-// Lets a client with several endpoints send a request straight to a *holder*: a node whose store has the key.
+// Lets a client with several endpoints send a request straight to a *holder*: a node whose store has the key and, in an
+// eventual namespace, decides it.
 
 import { BoundedMap } from '../../../core/src/base/bounded-map.ts';
 import { hashedPartOf, type PartitionBy } from '../../../core/src/base/hash-tag.ts';
@@ -70,6 +71,12 @@ export class Holders {
       return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > silenceCutoffMs;
     });
     return holder && holder !== nodes[0] ? [holder, ...nodes.filter((node) => node !== holder)] : nodes;
+  }
+
+  /** Whether the requests of this request's namespace are routed by key. */
+  routes(request: HttpRequest): boolean {
+    const target = this.#namespaces.size > 0 ? parseNamespaceAndKey(request) : undefined;
+    return target !== undefined && this.#namespaces.get(target.namespace) !== undefined;
   }
 
   /** Records that the node has just responded. */
