@@ -1,5 +1,5 @@
 import { CLIENT_LOADS, type ClientLoad } from '../client/loads.ts';
-import type { Shape, Workload } from './workloads.ts';
+import { type Shape, THREE_ZONES, type Workload } from './workloads.ts';
 
 /** Calls of an application, which on each side uses the packaged client of that build. */
 export interface ClientWorkload extends Shape, Pick<Workload, 'turns'> {
@@ -25,6 +25,8 @@ const RANGES = [
 
 export const CLIENT_WORKLOADS: Readonly<Record<string, ClientWorkload>> = Object.fromEntries([
   ...Object.entries(SMALL_VALUES).map(([name, workload]) => [`client-${name}`, workload]),
+  ['client-zones-get', { ...SMALL_VALUES.get, ...THREE_ZONES }],
+  ['client-zones-put', { client: put, ...THREE_ZONES, calls: 128 }],
   ['client-strong-get', { client: CLIENT_LOADS.strongGet, regions: 3, calls: 320 }],
   ['client-strong-put', { client: CLIENT_LOADS.strongPut, regions: 3, calls: 128 }],
   ['client-strong-update', { client: CLIENT_LOADS.strongUpdate, regions: 3, calls: 96 }],

@@ -25,6 +25,7 @@ const HELP = `Compares what a request costs in this checkout and in another buil
 
 The workloads: ${Object.keys(WORKLOADS).join(', ')}.
 The names that begin with "stores" and "copies" have four stores in one region, with one and with three copies of a key.
+Those with "zones" have three stores in one region, which all hold every key. Their requests go to all three.
 Those that begin with "paced" send one request at a time, at a fixed rate. The others keep the nodes busy.
 Those that begin with "client" run an application with each build's packaged client, and their ratio includes its CPU time.
 They have 32 calls in flight, except "single" (one get) and "update" (one field of 100 kB). "unbatched" is put with

@@ -63,7 +63,8 @@ async function requestsOf(sides: readonly Side[], workload: Workload): Promise<T
     using load = earlier && (await inTimeSlices(sides, earlier));
     await load?.play(1);
   }
-  const held = workload.copies === undefined ? [] : await keysHeldBy(sides[0]!.urls, PLACED_NAMESPACE);
+  // This checkout names only the deciding replicas, which serve the keys in the other build too.
+  const held = workload.copies === undefined ? [] : await keysHeldBy(sides[1]!.urls, PLACED_NAMESPACE);
   return inTimeSlices(sides, workload, held);
 }
 

@@ -54,6 +54,7 @@ export async function startSide(
     name: `node-${at}`,
     http: addressOf(at),
     peer: addressOf(2 * count + at),
+    zone: shape.hasZones ? `zone-${at}` : undefined,
     store: databaseUrl ?? `./store-${at}`,
   });
   const regions = times(regionCount, (region) => ({
@@ -105,7 +106,7 @@ export async function startSide(
     urls: urls.slice(0, stores),
     redisPort: port + count,
     async startApplication(load) {
-      const options = security?.clientOptions(urls[0]!) ?? { endpoint: urls[0] };
+      const options = security?.clientOptions(urls[0]!) ?? { endpoints: urls.slice(0, stores) };
       application = await startApplication(session, client()(options, load), load);
       return application;
     },

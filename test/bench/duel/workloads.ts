@@ -35,12 +35,16 @@ export interface Shape {
   readonly stores?: number;
   /** How many replicas `PLACED_NAMESPACE` has. */
   readonly copies?: number;
+  /** Each store is in a zone of its own, so that `default` has up to three replicas. */
+  readonly hasZones?: boolean;
   readonly hasPostgres?: boolean;
   /** Its application uses TLS and a token. */
   readonly isSecure?: boolean;
   /** For how long the nodes put work off. */
   readonly restMs?: number;
 }
+
+export const THREE_ZONES: Shape = { stores: 3, hasZones: true };
 
 export interface Workload extends Load, Shape {
   /** The turns of a lap, if the usual number would take too long. */
@@ -264,6 +268,8 @@ const SATURATED = {
   'stores-routed': putsOnStores(1, 'routed'),
   'copies-put': putsOnStores(3, 'any'),
   'copies-routed': putsOnStores(3, 'routed'),
+  'zones-get': { ...THREE_ZONES, waves: 6, ...gets() },
+  'zones-put': { ...THREE_ZONES, waves: 2, ...puts('', KEYS) },
   'postgres-get': { hasPostgres: true, waves: 6, ...gets() },
   'postgres-put': { hasPostgres: true, waves: 3, ...puts('', KEYS) },
 } satisfies Record<string, Workload>;
