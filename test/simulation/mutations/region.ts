@@ -69,8 +69,8 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/neighbours.ts',
-        find: 'if (others.length === 0) return false;',
-        replacement: 'if (others.length >= 0) return false;',
+        find: 'if (order.length < 2) return false;',
+        replacement: 'if (order.length >= 0) return false;',
       },
     ],
     foundBy: scenario('region', 'aDeciderThatLostItsNeighboursKnowsTheLocks'),

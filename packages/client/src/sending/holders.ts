@@ -30,6 +30,8 @@ interface Partitions {
   readonly region: string;
   /** One character per partition: `1` if the node's store holds that partition. */
   readonly held: string;
+  /** Derived from `held`. */
+  readonly holdsAll: boolean;
 }
 
 interface NamespaceRouting {
@@ -56,18 +58,19 @@ export class Holders {
     const target = this.#namespaces.size > 0 ? parseNamespaceAndKey(request) : undefined;
     const partitionsByNode = target && this.#namespaces.get(target.namespace)?.ofNodes;
     const firstNodePartitions = partitionsByNode?.get(nodes[0] as HttpConnection);
-    const partition =
-      target &&
-      firstNodePartitions &&
-      partitionOf(
-        firstNodePartitions.id,
-        hashedPartOf(decodeURIComponent(target.key), firstNodePartitions.partitionBy),
-      );
-    if (!firstNodePartitions || partition === undefined) return nodes;
+    if (!target || !firstNodePartitions || firstNodePartitions.holdsAll) return nodes;
+    const { id, partitionBy, region } = firstNodePartitions;
+    // Hashing is costly, and needless if one node decides the whole namespace.
+    const isWholeElsewhere = nodes.some((node) => {
+      const nodePartitions = partitionsByNode?.get(node);
+      return nodePartitions?.region === region && nodePartitions.holdsAll;
+    });
+    const partition = isWholeElsewhere ? 0 : partitionOf(id, hashedPartOf(decodeURIComponent(target.key), partitionBy));
+    if (partition === undefined) return nodes;
     const silenceCutoffMs = performance.now() - SILENCE_MS_MAX;
     const holder = nodes.find((node) => {
       const nodePartitions = partitionsByNode?.get(node);
-      if (nodePartitions?.region !== firstNodePartitions.region || nodePartitions.held[partition] !== '1') return false;
+      if (nodePartitions?.region !== region || nodePartitions.held[partition] !== '1') return false;
       return node === nodes[0] || (this.#respondedAtMs.get(node) ?? 0) > silenceCutoffMs;
     });
     return holder && holder !== nodes[0] ? [holder, ...nodes.filter((node) => node !== holder)] : nodes;
@@ -140,5 +143,5 @@ function parsePartitions({ bytes }: HttpResponse): Partitions {
     throw new TypeError(
       "A node's response to the request for its partition list is malformed. Check that the endpoint is a Meridian node.",
     );
-  return { id, partitionBy, region, held };
+  return { id, partitionBy, region, held, holdsAll: /^1+$/.test(held) };
 }

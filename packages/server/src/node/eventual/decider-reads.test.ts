@@ -22,6 +22,8 @@ function besideDecider() {
       calls: { call },
       status: statusWith(),
       self: { store: 'us', region: 'us' },
+      placement: { storesOf: (region: string) => [{ name: region }] },
+      bootstrap: { isBootstrapped: () => true },
       catalog: { replicas: () => [{ store: 'eu', region: 'eu' }], isReplicaHere: () => false },
       peers: {
         ownHealth: {},

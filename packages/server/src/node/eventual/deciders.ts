@@ -7,7 +7,7 @@ import {
 } from '@meridian/core/base/ids';
 import { sortFew } from '@meridian/core/base/sort-few';
 import { anyTwoShareRegion, preferenceList, type Replica } from '@meridian/core/cluster/placement/by-distance';
-import { UNAVAILABLE, VERY_SLOW } from '../cluster/grade.ts';
+import { UNAVAILABLE, VERY_SLOW, WELL } from '../cluster/grade.ts';
 import type { Peer } from '../cluster/peer.ts';
 import { compareByGradeAndDistance } from '../routing/by-grade.ts';
 import type { ClusterView, NodeContext } from '../store/context.ts';
@@ -28,6 +28,14 @@ export interface Route {
   readonly endsAtLocalStore: boolean;
 }
 
+export const HERE: Route = { peers: [], endsAtLocalStore: true };
+
+/** For each list of replicas, the order that was last computed for it, with the namespace and the region's stores. */
+const lastOrders = new WeakMap<
+  readonly Replica[],
+  { readonly namespace: NamespaceId; readonly stores: unknown; readonly order: readonly Replica[] }
+>();
+
 /** Whether the key has several replicas in some region. Otherwise its nearest replica is its decider. */
 export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, key: RecordKey): boolean {
   return catalog.hasRegionOfSeveralStores && anyTwoShareRegion(catalog.replicas(key));
@@ -35,8 +43,7 @@ export function hasChoiceOfDecider({ catalog }: Pick<NodeContext, 'catalog'>, ke
 
 /** Whether this node must choose among several deciders: those of its region, or of another if its own has none. */
 export function mustChooseDecider(context: DeciderContext, key: RecordKey): boolean {
-  const isNear = ({ region }: Replica): boolean => region === context.self.region;
-  return hasChoiceOfDecider(context, key) && context.catalog.replicas(key).filter(isNear).length !== 1;
+  return hasChoiceOfDecider(context, key) && replicasInDeciderOrder(context, key, context.self.region).length !== 1;
 }
 
 /** The other stores of this region that may decide a key. During a layout change, these are the key's old and new replicas. */
@@ -56,6 +63,19 @@ export function replicasInDeciderOrder(
 }
 
 function inDeciderOrder(
+  context: DeciderContext,
+  namespace: NamespaceId,
+  all: readonly Replica[],
+  region: RegionName,
+): readonly Replica[] {
+  const [last, stores] = [lastOrders.get(all), context.placement.storesOf(region)];
+  if (last?.namespace === namespace && last.stores === stores) return last.order;
+  const order = computeOrder(context, namespace, all, region);
+  lastOrders.set(all, { namespace, stores, order });
+  return order;
+}
+
+function computeOrder(
   { placement, hashes }: DeciderContext,
   namespace: NamespaceId,
   all: readonly Replica[],
@@ -96,14 +116,22 @@ export function decidesHere(context: DeciderContext, namespace: NamespaceId, rep
 function routeAmong(context: DeciderContext, namespace: NamespaceId, lists: readonly (readonly Replica[])[]): Route {
   const { peers, self } = context;
   const first = lists[0] as readonly Replica[];
+  // A *grade* rates a store's health, and higher is worse. The two worst are `VERY_SLOW` and then `UNAVAILABLE`.
+  const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.ownHealth.grade : UNAVAILABLE;
+  // No store can rank above a first one that is in perfect health.
+  const isHealthy = ownGrade === WELL && !peers.ownHealth.hasBadLinkInRegion && isFitHere(context);
+  if (
+    isHealthy &&
+    lists.length === 1 &&
+    inDeciderOrder(context, namespace, first, self.region)[0]?.store === self.store
+  )
+    return HERE;
   const holders = regionsByDistance(context, first).flatMap((region, distance) => {
     const order = inDeciderOrder(context, namespace, first, region);
     return order
       .filter(({ store }) => lists.every((replicas) => replicas.some((replica) => replica.store === store)))
       .map(({ store }) => ({ store, distance, order }));
   });
-  // A *grade* rates a store's health, and higher is worse. The two worst are `VERY_SLOW` and then `UNAVAILABLE`.
-  const ownGrade = context.status.isStoreReachable && !isDatabaseStalled(context) ? peers.ownHealth.grade : UNAVAILABLE;
   // A peer's store is left out if no live node of it reaches its database. For the only holder, a live node is enough.
   // Unavailable stores come last. The others, even if `VERY_SLOW`, are sorted by their region's distance. Within a
   // region, those that must yield come last, and before them the *unfit* stores, such as those that are bootstrapping

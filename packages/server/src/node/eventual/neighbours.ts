@@ -31,11 +31,11 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
   const { catalog, clock, peers, self, sleeps } = context;
   if (catalog.layout.isChanging) return neighboursOf(context, key).length > 0;
   if (!hasChoiceOfDecider(context, key)) return false;
-  const [first, ...others] = replicasInDeciderOrder(context, key, self.region);
-  if (others.length === 0) return false;
-  // A neighbour may be deciding if this store is not the key's first choice, or if other nodes may be avoiding it.
-  if (first?.store !== self.store || clock.monotonicMs() < peers.ownHealth.mayBeAvoidedUntilMs) return true;
+  const order = replicasInDeciderOrder(context, key, self.region);
+  if (order.length < 2) return false;
   const nowMs = clock.monotonicMs();
+  // A neighbour may be deciding if this store is not the key's first choice, or if other nodes may be avoiding it.
+  if (order[0]?.store !== self.store || nowMs < peers.ownHealth.mayBeAvoidedUntilMs) return true;
   // A neighbour may also have taken over while this machine was suspended. The check below would miss that: the
   // monotonic clock stops during a suspension, so reports from before it still look current.
   if (sleeps.sleptSinceMs(nowMs - CATALOG_STALE_AFTER_MS - PEER_TIMEOUT_MS, nowMs) > 0) return true;
@@ -49,7 +49,7 @@ export function mayLagNeighbours(context: Dependencies, key: RecordKey): boolean
     caughtUpAsOfMs !== undefined &&
     nowMs - caughtUpAsOfMs < CATALOG_STALE_AFTER_MS &&
     nowMs - Math.max(caughtUpSinceMs, lastSeenAsRivalAtMs) > PEER_TIMEOUT_MS;
-  return !others.every(({ store }) => peers.nodesOf(store).some(isCaughtUpWith));
+  return !order.every(({ store }) => store === self.store || peers.nodesOf(store).some(isCaughtUpWith));
 }
 
 /**
