@@ -48,7 +48,7 @@ async function begin(node: string, name: string): Promise<Kept> {
 async function goOn(node: string, { name, etag, context, session, cursor }: Kept): Promise<void> {
   const client = cluster.client(node, { session });
   expect((await client.listPage({ pageSize: 1 }, cursor)).items.map(({ key }) => key)).toEqual(['b']);
-  await client.put('a', name, { context });
+  await client.put('a', name, { context, overlap: 'keep' });
   const repeated = await exact(node).put(name, 1, { idempotencyKey: name });
   expect(repeated.head.etag, 'the write was applied twice').toBe(etag);
 }

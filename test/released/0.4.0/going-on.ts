@@ -23,7 +23,7 @@ export async function goOnChanging(clients: readonly MeridianClient[], tokens: L
   await changeEverywhere(clients, 2);
 
   const resolved = { items: { tea: 5 }, note: 'knock', paid: true };
-  await first.put('order', resolved, { context: tokens.orderContext });
+  await first.put('order', resolved, { context: tokens.orderContext, overlap: 'keep' });
   await expectEverywhere(clients, 'order', { ...resolved, round: 2 });
   for await (const event of first.watch('order', { cursor: tokens.watchCursor, onReset: () => undefined })) {
     // A cursor of this age may get a reset for other reasons.
