@@ -28,7 +28,9 @@ export function laterOfPutAndDeleteWins(): Promise<void> {
     ['delete', 'put'],
     ['delete', 'put', 'delete'],
   ] as const;
-  const cases = ['ap-1', 'ap-2'].flatMap((node) => orders.map((order) => ({ node, order, key: `${node} ${order}` })));
+  const cases = ['ap-1', 'ap-2'].flatMap((node) =>
+    orders.map((order) => ({ node, order, key: `${node} ${order.join()}` })),
+  );
   return onCluster({ us: 1, ap: 2 }, async (cluster) => {
     await createCache(cluster);
     cutOffRegion(cluster, 'ap');

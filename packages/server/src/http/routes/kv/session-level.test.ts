@@ -19,7 +19,10 @@ beforeEach(async () => {
   token = await opened.node.onCluster(async (cluster) => {
     await cluster.settle();
     cutOffRegion(cluster, 'eu-central');
-    return (await cluster.put('eu-central-1', 'login', 'ada', { in: 'cache' })).head.session;
+    const { head } = await cluster.put('eu-central-1', 'login', 'ada', { in: 'cache' });
+    // A forwarded request names the cause only once the other region counts as down.
+    await cluster.time.sleep(6_000);
+    return head.session;
   });
 });
 
@@ -115,15 +118,13 @@ it('changes nothing in a strong namespace', async () => {
   const put = { operations: [{ op: 'put', key: 'door', value: 1 }] };
   expect(JSON.parse(await send('POST', 'locks/transaction', put, headers))).toHaveProperty('results');
   await opened.node.onCluster((cluster) => cluster.time.sleep(15_000));
-  const levelOf = async (path: string) =>
-    JSON.parse(
-      String((await opened.call('GET', `/namespaces/locks/kv/${path}`, { headers })).headers['meridian-receipt']),
-    ).level;
-  expect([await levelOf('door'), await levelOf('?prefix=d'), await levelOf('door?max-staleness=1m')]).toEqual([
-    'strong',
-    'strong',
-    'eventual',
-  ]);
+  const levelOf = async (path: string, session = token) => {
+    const sent = { headers: { ...headers, 'Meridian-Session': session } };
+    const response = await opened.call('GET', `/namespaces/locks/kv/${path}`, sent);
+    return JSON.parse(String(response.headers['meridian-receipt'])).level;
+  };
+  expect([await levelOf('door'), await levelOf('?prefix=d')]).toEqual(['strong', 'strong']);
+  expect(await levelOf('door?max-staleness=1m')).toBe(await levelOf('door?max-staleness=1m', ''));
 });
 
 it.each([
