@@ -47,7 +47,10 @@ export class OrderedWrites {
     const ends = await Promise.all(writes.map(([send], n) => completionOf(send(db, key, n + 1, this.#options))));
     const apply = (before: Fields, [, effect]: Write, n: number) =>
       ends[n]?.type === 'ok' ? effect(before, n + 1) : before;
-    if (ends.every(({ type }) => type !== 'info')) this.#expectedByKey.set(key, writes.reduce(apply, undefined));
+    // In a slow series of one kind, only the last write keeps its place. If that fails, any of the others may remain.
+    const isLastOfSeries = (n: number) => n >= 2 && [1, 2].every((back) => writes[n - back]?.[1] === writes[n]?.[1]);
+    const isUnordered = ends.some(({ type }, n) => type === 'info' || (type === 'fail' && isLastOfSeries(n)));
+    if (!isUnordered) this.#expectedByKey.set(key, writes.reduce(apply, undefined));
     const call = `the writes ${writes.map((write, n) => `${WRITES.indexOf(write)} (${ends[n]?.type})`).join(', ')}`;
     return { ...(ends.find(({ type }) => type !== 'ok') ?? { type: 'ok' }), call, key };
   }

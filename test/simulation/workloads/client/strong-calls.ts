@@ -66,7 +66,7 @@ export function strongCalls({ db, target, options, n }: Scene): Readonly<Record<
         // With both keys read, the first check to fail need not be that of the witness key.
         const [, value] = n % 2 === 0 ? await tx.getMany([other, key]) : [undefined, await tx.get(key)];
         const next = plus(value);
-        tx.put(key, next);
+        tx.put(key, next, { keepTtl: true });
         tx.put(other, n);
         lastSum = numberIn(next);
         return lastSum;
