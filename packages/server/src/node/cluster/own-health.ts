@@ -33,7 +33,7 @@ export class OwnHealth {
   links: Grade = WELL;
   /**
    * Whether this node has a bad link to a peer in its region, and that peer does not blame itself. A replica at
-   * neither end of the link is then preferred for coordinating read-modify-writes.
+   * neither end of the link is then preferred as a key's decider.
    */
   hasBadLinkInRegion = false;
   /**

@@ -21,7 +21,7 @@ import { NoticeCount } from './notice-count.ts';
  * What this node knows about one other node: its connection, its latency, and the last reported state of its store.
  * The fields use these terms:
  * - A *grade* rates a disk or link, from healthy to very slow.
- * - A store *decides* an eventual key if it serializes the key's read-modify-writes in its region.
+ * - A store *decides* an eventual key if it serializes the key's writes in its region.
  * - A *notice* tells a replica at once which value Paxos has chosen for a strong key. The proposer's replication stream
  *   delivers the value too, but up to `CHOSEN_VALUE_DELAY_MS_MAX` later.
  */
@@ -38,7 +38,7 @@ export class Peer {
   slowLinks: readonly NodeName[] = [];
   /**
    * The monotonic time of the last sign that the peer's store may be deciding any keys. Either the peer announced a
-   * read-modify-write to this node, or it reported healthy links, with which it may decide keys without announcing it.
+   * write to this node, or it reported healthy links, with which it may decide keys without announcing it.
    */
   lastSeenDecidingAtMs = Number.NEGATIVE_INFINITY;
   /** The node state in the peer's last ping, such as `serving` or `stalled`. */

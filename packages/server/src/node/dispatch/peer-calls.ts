@@ -63,9 +63,8 @@ export class PeerCalls {
   /** A forwarded write has a `permit`, which expires when its caller may have stopped waiting for it. */
   onCall(from: NodeName, request: Request, permit?: WritePermit): Promise<Result<CallKind>> {
     const { call, epoch = 0 } = request;
-    // A stopping node serves only fetches marked `isDeciding`. One replica runs a key's read-modify-writes, such as
-    // increments. The replica that takes over that role sends such a fetch, so that it builds on this store's last
-    // commits.
+    // A stopping node serves only fetches marked `isDeciding`. The replica that takes over a key's writes sends such a
+    // fetch, so that it builds on this store's last commits.
     if (this.#context.lifecycle.isStopping && !(call.kind === 'fetch' && call.isDeciding))
       return Promise.reject(
         new MeridianError('SHUTTING_DOWN', `The node ${this.#context.self.node} is stopping. Try another node.`),

@@ -36,9 +36,9 @@ export function createRowCallHandlers(
       changedKeys
         ? fetchDifferences(context, from, changedKeys, null).then((fetched) => merge(context, fetched))
         : merge(context, rows),
-    // `isDeciding` announces that the peer is about to commit a read-modify-write of these keys. This node may be
+    // `isDeciding` announces that the peer is about to commit a write of these keys. This node may be
     // running one too, and if both incremented the same 5, both would return 6. So `handover` first finishes the
-    // commits that this node has started, which the peer then sees in the rows, and restarts its competing updates.
+    // commits that this node has started, which the peer then sees in the rows, and restarts its competing writes.
     fetch: (call, from) =>
       call.isDeciding
         ? handover.onAnnounced(from, call.keys).then(() => read(context, sender, from, call))
