@@ -45,7 +45,7 @@ export const MIXED_MUTATIONS: Readonly<Record<string, Mutation>> = {
         replacement: '[]',
       },
     ],
-    foundBy: seeds('mixed+usual-faults+long-splits'),
+    foundBy: scenario('late-changes', 'loserOfFieldStaysInLedger'),
   },
   'members-outlive-their-object': {
     rule: 'setting a field replaces the changes below it',

@@ -96,3 +96,23 @@ export function putsThatLostToOneMergeStayInLedger(): Promise<void> {
     deepStrictEqual(await cluster.get('us-1', 'key', LAST), ['{"a":"us-1","b":1}']);
   });
 }
+
+/** Two regions set one field. The loser stays in the ledger when the field is set again. */
+export function loserOfFieldStaysInLedger(): Promise<void> {
+  return onCluster({ us: 1, eu: 1, ap: 1 }, async (cluster) => {
+    await createNamespace(cluster, LAST.in, { conflict: 'lww' });
+    await cluster.put('us-1', 'key', '{"a":0}', LAST);
+    await cluster.settle();
+    isolate(cluster, 'us-1');
+    await merge(cluster, 'us-1', 'key', { a: 'loser' });
+    await cluster.time.sleep(100);
+    await merge(cluster, 'eu-1', 'key', { a: 'winner' });
+    cluster.heal();
+    await cluster.settle();
+    await merge(cluster, 'eu-1', 'key', { a: 'later' });
+    await cluster.settle();
+    const { items } = await cluster.node('us-1').service.ledger.list(LAST.in, 'key', optionsOf());
+    const listed = items.map(({ value }) => Buffer.from(value.body).toString());
+    deepStrictEqual(listed, ['{"a":"loser"}'], 'the loser is not in the ledger');
+  });
+}

@@ -58,6 +58,9 @@ export function mayBeOverlap(
     return true;
   const { firstMs = 0, endMs = 0 } = context.incarnation ?? {};
   const isRecreated = endMs > 0 && endMs <= nowMs && facts.some(({ incarnation }) => incarnation[0] > firstMs);
-  const hasRegionWritten = unseen.some(({ dot }) => regionOf(storeNameOf(dot.store)) === region);
+  // A new record's vector also covers removed keys, so a store cannot tell whether its entry is for a write of this key.
+  const hasRegionWritten = [...vector].some(
+    ([store, sequence]) => regionOf(storeNameOf(store)) === region && !covers(context.vector, { store, sequence }),
+  );
   return isRecreated || (hasRegionWritten && facts.some(({ kind }) => kind !== 'count' && kind !== 'stamp'));
 }
