@@ -51,7 +51,8 @@ export class ServedNode {
   intercept: Intercept = () => undefined;
   /** What the node reports of its emulated links. They belong to the TCP transport, which a simulated node does not have. */
   links: object = NO_LINKS;
-  readonly #proxy = createServer((request, response) => {
+  /** It closes no idle connection, because on a busy machine a request could cross the closing. */
+  readonly #proxy = createServer({ keepAliveTimeout: 0 }, (request, response) => {
     this.#serve(request, response).catch(() => response.destroy());
   });
   readonly #agent = new Agent({ keepAlive: true });

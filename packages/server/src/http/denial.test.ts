@@ -462,7 +462,7 @@ const READERS = [
  * The only calls that reach the node for these clients. The guard leaves out of the lists what a client may not see, and lets it
  * look up only a namespace in which it has a permission.
  */
-const HARMLESS = ['namespaces.all', 'drops.restorable', 'access.grants', 'namespaces.find'];
+const HARMLESS = ['namespaces.all', 'namespaces.ownerOf', 'drops.restorable', 'access.grants', 'namespaces.find'];
 
 describe('the calls of this test', () => {
   beforeAll(refill);
