@@ -66,6 +66,17 @@ function inBatch(operation: object, { namespace, ...fields }: Given): Promise<st
   return codeOf(db.batch([{ key: 'k', ...operation, ...fields } as BatchOperation], { namespace }));
 }
 
+const sleep = (ms: number) => node.simulated.onCluster(({ time }) => time.sleep(ms));
+
+/** A watch may wait for timers of the node, whose time passes only when it is told to. */
+async function mirroredEntry(namespace: string) {
+  let mirror: Mirror | undefined;
+  const opening = db.mirror({ key: 'k' }, { namespace }).then((opened) => (mirror = opened));
+  while (!mirror) await Promise.race([opening, sleep(100).then(() => setTimeout(5))]);
+  mirror.close();
+  return mirror.entry('k');
+}
+
 const envelopeOf = ({ ttl, expiresAt }: Given) => ({ value: NEW, ttl, expiresAt });
 
 const PUTS: Readonly<Record<string, Write>> = {
@@ -142,9 +153,7 @@ describe('what is undefined for a missing key', () => {
 
   it.each(Object.entries(CALLS))('is no option of %s, which takes the result of read', async (_name, call) => {
     await db.put('k', { n: 1 });
-    const mirror = await db.mirror({ key: 'k' });
-    const [entry, mirrored] = [await db.get('k'), mirror.entry('k')];
-    mirror.close();
+    const [entry, mirrored] = [await db.get('k'), await mirroredEntry('default')];
     for (const options of [entry, { ...entry }, mirrored, { context: undefined }])
       await expect(call(options)).rejects.toMatchObject({ code: 'INVALID_PARAMETER', detail: /`read`/ });
     const found = await db.read('k');
@@ -179,7 +188,6 @@ describe.each(['eventual', 'strong'] as const)('the expiry of a value in a names
   const namespace = 'logins';
   const expiryNow = async () => (await db.get('k', { namespace }))?.expiresAt;
   const expiring = () => db.put('k', { n: 1 }, { namespace, expiresAt: LATER });
-  const sleep = (ms: number) => node.simulated.onCluster(({ time }) => time.sleep(ms));
   const inTransaction: Write = ({ namespace: _namespace, ...fields }) =>
     codeOf(db.transact([{ op: 'put', key: 'k', value: NEW, ...fields }], { namespace }));
   beforeEach(() => node.putNamespace(namespace, { mode }));
@@ -207,14 +215,7 @@ describe.each(['eventual', 'strong'] as const)('the expiry of a value in a names
     'a stale read': async () => (await db.get('k', { namespace, maxStalenessMs: 60_000 }))?.context,
     'a batch': async () => (await db.batch([{ op: 'get', key: 'k' }], { namespace }))[0]?.context,
     'a listing': async () => (await db.listPage({ prefix: 'k' }, undefined, { namespace })).items[0]?.context,
-    'a watch': async () => {
-      let mirror: Mirror | undefined;
-      const opening = db.mirror({ key: 'k' }, { namespace }).then((opened) => (mirror = opened));
-      // A watch of strong keys waits for timers of the node.
-      while (!mirror) await Promise.race([opening, sleep(100).then(() => setTimeout(5))]);
-      mirror.close();
-      return mirror.entry('k')?.context;
-    },
+    'a watch': async () => (await mirroredEntry(namespace))?.context,
     ...(mode === 'strong' && {
       'a transaction': async () => (await db.transact([{ op: 'get', key: 'k' }], { namespace })).results[0]?.context,
     }),
