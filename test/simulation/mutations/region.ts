@@ -64,6 +64,17 @@ export const REGION_MUTATIONS: Readonly<Record<string, Mutation>> = {
     ],
     foundBy: scenario('one-decider', 'aBypassedReplicaReadsItsRegionsWrite'),
   },
+  'thawed-decider-confirms': {
+    rule: 'a write that has outlasted a takeover ends in doubt',
+    edits: [
+      {
+        file: 'packages/server/src/node/eventual/record-writes.ts',
+        find: 'hasNeighbours && this.handover.wasFrozenDuring(request)',
+        replacement: 'false',
+      },
+    ],
+    foundBy: scenario('one-decider', 'aThawedDeciderConfirmsNoSecondHolder'),
+  },
   'decider-asks-nobody': {
     rule: 'a decider that may lag asks its neighbours first',
     edits: [

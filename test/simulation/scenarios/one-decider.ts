@@ -98,6 +98,23 @@ export async function aFrozenDeciderDelaysOnlyTheFirstWrites(): Promise<void> {
   await onReplicas(2, play, { eu: 1 });
 }
 
+/** The decider freezes while its disk syncs a lock, and wakes up after a neighbour has given the lock to another client. */
+export function aThawedDeciderConfirmsNoSecondHolder(): Promise<void> {
+  return onReplicas(3, async (cluster, decider, [other = '']) => {
+    const { simulated, time } = cluster;
+    const take = (node: string) =>
+      connectToRedis(cluster.node(node), new SeededRandom(1), IN.in, optionsOf(IN))(['SET', 'lock', node, 'NX']);
+    cluster.disk(decider).slowness = 20;
+    const first = take(decider);
+    await time.sleep(0.01);
+    simulated.pause(cluster.member(decider));
+    await time.sleep(3_000);
+    equal(await take(other), '+OK');
+    simulated.resume(cluster.member(decider));
+    equal(await first, '-OUTCOME_UNKNOWN');
+  });
+}
+
 /** Clients learn from `isForwarded` that they should ask for the partitions, and from those which node decides. */
 export function onlyTheDeciderServesWithoutMessages(): Promise<void> {
   return onReplicas(3, async (cluster, decider, others) => {

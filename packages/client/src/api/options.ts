@@ -126,7 +126,8 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
   /**
    * What happens if the key was written since the read that returned `context`.
    * - `refuse` (default): the write fails with CONDITION_FAILED if the region of this write has put or deleted the key or merged
-   *   fields into it, or if the key has expired and been recreated. A put also fails if that region has shortened the TTL.
+   *   fields into it, or if the key has expired and been recreated. A put also fails if that region has changed the TTL.
+   *   That region's increments are added to the numbers that a put writes. If that is impossible, as in a delete, the write fails.
    * - `refuse-region`: the same, for a put or a delete.
    * - `refuse-all`: it fails after any write, from any region, that has reached the node.
    * - `keep`: an eventual namespace keeps both values. A put still fails if the value that was read has been deleted.

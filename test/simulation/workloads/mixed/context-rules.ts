@@ -2,7 +2,7 @@
 // its expiry.
 
 import { type StoreId, storeNameOf } from '@meridian/core/base/ids';
-import { type Context, coveringVector } from '@meridian/core/record/causality/context';
+import { type Context, coveringVector, EXPIRED_BEFORE_READ } from '@meridian/core/record/causality/context';
 import { covers, descends } from '@meridian/core/record/causality/version-vector';
 import type { KeyHistory, KnownWrite } from './key-history.ts';
 import type { Fact } from './oracle/facts.ts';
@@ -42,12 +42,16 @@ export function overlookedWrite(
     .find(({ dot, facts }) => isOfRegion(dot.store) && !covers(coveringVector(context), dot) && facts.some(overlaps));
 }
 
-/** Whether a store may reject the write as an overlap. Increments are no reason, and nor are other regions' writes alone. */
+/**
+ * Whether a store may reject the write as an overlap. Other regions' writes alone are no reason. Nor are increments, if
+ * the write puts a number in place of one (`replacesNumber`).
+ */
 export function mayBeOverlap(
   history: KeyHistory,
   context: Context,
   { vector, nowMs, region }: Glimpse,
   { regionOf }: Surroundings,
+  replacesNumber: boolean,
 ): boolean {
   // The store cannot tell what the client has read.
   if (!descends(vector, coveringVector(context))) return true;
@@ -62,5 +66,13 @@ export function mayBeOverlap(
   const hasRegionWritten = [...vector].some(
     ([store, sequence]) => regionOf(storeNameOf(store)) === region && !covers(context.vector, { store, sequence }),
   );
+  const hasRegionCounted = unseen.some(
+    (write) => regionOf(storeNameOf(write.dot.store)) === region && write.facts.some(({ kind }) => kind === 'count'),
+  );
+  if (
+    hasRegionCounted &&
+    !(replacesNumber && endMs > EXPIRED_BEFORE_READ && history.shownIn(vector, nowMs).length === 1)
+  )
+    return true;
   return isRecreated || (hasRegionWritten && facts.some(({ kind }) => kind !== 'count' && kind !== 'stamp'));
 }

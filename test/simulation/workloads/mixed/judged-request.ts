@@ -30,6 +30,7 @@ import { Draft, type Step } from './oracle/draft.ts';
 import { effectOf, isDeletedWithoutEnd } from './oracle/effect.ts';
 import { type Fact, ofKind, type Seen } from './oracle/facts.ts';
 import { wholeValues } from './oracle/shown.ts';
+import type { Shown } from './oracle/values.ts';
 import { describe, fromBody, NEVER, withoutEmptyObjects } from './oracle/values.ts';
 import { checkRead, keepContext, keepContextsOf, type Moment, seenIn } from './reads.ts';
 import type { Extent, Listener } from './spy.ts';
@@ -311,11 +312,15 @@ export class JudgedRequest implements Listener {
     const { history, glimpses } = this.#contact(key);
     if (!history.isJudged) return;
     const { condition } = this.operation;
+    const [step] = (this.#play(new Map()).drafts.get(key) as Draft).steps;
     if (condition && this.#surroundings.areRulesInForce) {
       const context = contextIn(history.key, condition.token);
-      if (glimpses.some((moment) => mayBeOverlap(history, context, moment, this.#surroundings))) return;
+      const isNumber = ({ value }: Pick<Shown, 'value'>): boolean =>
+        value.type === 'text' && /^-?\d+$/.test(value.text);
+      const replacesNumber = ({ vector, nowMs }: Glimpse): boolean =>
+        step?.kind === 'put' && isNumber(step) && history.shownIn(vector, nowMs).every(isNumber);
+      if (glimpses.some((one) => mayBeOverlap(history, context, one, this.#surroundings, replacesNumber(one)))) return;
     }
-    const [step] = (this.#play(new Map()).drafts.get(key) as Draft).steps;
     // A value that has gone early is not written back. The laws of merging judge exactly when that is so.
     const mayBeDeleted = ({ facts, incarnation }: Seen): boolean => {
       const endsValue = (fact: Fact): boolean =>

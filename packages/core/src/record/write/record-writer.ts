@@ -27,6 +27,7 @@ import {
   type Context,
   coveringVector,
   EMPTY_CONTEXT,
+  EXPIRED_BEFORE_READ,
   SELECT_BY_DOT,
   type SeenIncarnation,
 } from '../causality/context.ts';
@@ -42,7 +43,7 @@ import { hasNewerWriteAt, type NewValue, updateRecord, type WriteStamp } from '.
 import { indirectlySeenWrites } from '../view/contexts.ts';
 import { isPlainRecord } from '../view/key-parts.ts';
 import { KeyView, type ViewOptions } from '../view/key-view.ts';
-import { isShown } from '../view/whole-values.ts';
+import { isShown, shownValues } from '../view/whole-values.ts';
 import { storedFormOf, type WriteRules, type WrittenRecord } from './draft.ts';
 import { type EditedRecord, editRecord } from './edit-record.ts';
 import {
@@ -55,7 +56,7 @@ import {
 import { overwrite } from './overwrite.ts';
 import { hasSeenUnknownPartOfCount, mayHaveSeenCounts, withoutHiddenTotals } from './seen-counts.ts';
 import { touchDeleted } from './touch-deleted.ts';
-import { hasUnseenFieldChangeBy, hasUnseenWrite, type RejectedOverlap } from './unseen-writes.ts';
+import { hasUnseenCountBy, hasUnseenFieldChangeBy, hasUnseenWrite, type RejectedOverlap } from './unseen-writes.ts';
 import {
   collectEarlierWins,
   computeSeenWrites,
@@ -128,7 +129,8 @@ export class RecordWriter {
   /**
    * Puts a value, or deletes if its body is `null`, replacing what the client has seen. If this store cannot determine
    * what the client has seen, a put keeps the existing values as siblings, and a delete is rejected. With
-   * `rejectsOverlap`, the client prefers a rejection to a conflict, so that it can read again.
+   * `rejectsOverlap`, the client prefers a rejection to a conflict, so that it can read again. After a rejection, the
+   * writer's record must not be stored.
    */
   overwrite(sentContext: Context | undefined, value: NewValue, rejectsOverlap = false): OverwriteRejection | undefined {
     const record = this.#record ?? EMPTY_RECORD;
@@ -139,7 +141,7 @@ export class RecordWriter {
     if (context && rejectsOverlap) {
       const isOvertaken = this.regionalWriters.some((store) => hasNewerWriteAt(store, record, context, wallMs));
       if (isOvertaken || this.#isRecreatedSince(context)) return 'overtaken';
-      if (this.#hasShorterTtlSince(context, value)) return 'overtaken';
+      if (this.#hasOtherTtlSince(context, value)) return 'overtaken';
       // The client read too many counter fields for its context to carry their totals, and this store lacks some of the
       // writes that the client read.
       if (context.fieldTotals?.size === 0 && !descends(record.vector, context.vector)) return 'unknown-counts';
@@ -150,8 +152,15 @@ export class RecordWriter {
       table && (hasSeenUnknownPartOfCount(table, context) || mayHaveSeenCounts(table, record.vector, context));
     if (isUnknown && (rejectsOverlap || !value.body)) return 'unknown-counts';
     if (!context || (!isUnknown && context.valueSelector === undefined)) {
+      const missesIncrement = rejectsOverlap && context && hasUnseenCountBy(this.regionalWriters, record, context);
+      if (missesIncrement && this.hasValue && sawNoValue(context)) return 'overtaken';
       this.#replace(context, value, this.#causalMetadataOf(context, value, context?.incarnation));
-      return undefined;
+      // An unseen increment is added to the number that a put writes. If there is none, the increment would remain as a
+      // sibling, or survive the delete.
+      const isLeftOver =
+        missesIncrement &&
+        shownValues(this.#record as VersionedRecord, this.#viewOptions).length > (value.body ? 1 : 0);
+      return isLeftOver ? 'overtaken' : undefined;
     }
 
     // Either the context selects a target, or the seen increments are unknown. The write replaces at most the target,
@@ -247,16 +256,16 @@ export class RecordWriter {
   }
 
   /**
-   * Whether this region has set a TTL that the client has not seen, and that ends before the client's value expires. The
-   * later expiry time would win, so the put would silently undo that TTL. Only explicitly set TTLs count.
+   * Whether this region has set another TTL than the client's, which the client has not seen. The later expiry time
+   * would win, so one of the two would silently be lost. Only explicitly set TTLs count.
    */
-  #hasShorterTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
+  #hasOtherTtlSince({ vector }: Context, { body, expiresAtMs }: NewValue): boolean {
     const isUnseen = ({ dot }: CrdtEntry): boolean => !covers(vector, dot) && this.regionalWriters.includes(dot.store);
-    const isShorter = (change: CrdtEntry): boolean =>
-      change.kind === 'ttl' && !change.isDefaultTtl && change.endMs < nullToNever(expiresAtMs);
+    const isOther = (change: CrdtEntry): boolean =>
+      change.kind === 'ttl' && !change.isDefaultTtl && change.endMs !== nullToNever(expiresAtMs);
     // A context with an empty vector names a single value, and does not show which TTLs its client has seen.
     if (!body || vector.size === 0) return false;
-    return this.#record?.changes?.keyLevelChanges.some((change) => isShorter(change) && isUnseen(change)) ?? false;
+    return this.#record?.changes?.keyLevelChanges.some((change) => isOther(change) && isUnseen(change)) ?? false;
   }
 
   #replace(
@@ -365,6 +374,10 @@ export class RecordWriter {
     this.#cachedView = undefined;
     this.#dotsUsed = dot.sequence - this.#parameters.firstDot.sequence + 1;
   }
+}
+
+function sawNoValue({ vector, incarnation }: Context): boolean {
+  return vector.size === 0 || (incarnation !== undefined && incarnation.endMs <= EXPIRED_BEFORE_READ);
 }
 
 function hasTotals({ totals, fieldTotals }: Context): boolean {

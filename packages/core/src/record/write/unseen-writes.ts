@@ -37,6 +37,16 @@ export function hasUnseenFieldChangeBy(store: StoreId, record: VersionedRecord, 
   return unseenChanges(record, context).some(({ kind, dot }) => kind === 'field' && dot.store === store);
 }
 
+/** Whether one of `stores` has incremented the key, or a field of it, since the client's read. */
+export function hasUnseenCountBy(stores: readonly StoreId[], record: VersionedRecord, context: Context): boolean {
+  const { changes, vector } = record;
+  // A context with only a dot names a single value, and does not show which changes its client has seen.
+  if (!changes || (context.vector.size === 0 && context.extraDot) || descends(context.vector, vector)) return false;
+  return [...changes.keyLevelChanges, ...unseenChanges(record, context)].some(
+    ({ kind, dot }) => kind === 'count' && stores.includes(dot.store) && !hasSeen(context, dot),
+  );
+}
+
 /**
  * Puts back the unseen changes that a client's update has replaced. Here a *merge* is an update that sets some fields,
  * not a merge of replicas. Say that a client reads `size` 1, another write sets 2, and the client then merges

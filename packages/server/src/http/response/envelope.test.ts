@@ -41,8 +41,8 @@ describe('keyHeaders', () => {
     expect(/Meridian-Batching: (.*)/.exec(headers)?.[1]).toBe(offer);
   });
 
-  it.each(['us-1', 'eu-1'])('calls a request forwarded only if the node that was called served it: %s', (node) => {
-    const head = { session: '', receipt: { ...receipt, node, hops: [{ node: 'eu-1' }] } };
-    expect(keyHeaders(stub({ headers: {} }), stub(head)).includes('Meridian-Forwarded')).toBe(node === 'eu-1');
+  it.each([true, false])('says whether a request was forwarded: %s', (isForwarded) => {
+    const head = { session: '', receipt, isForwarded };
+    expect(keyHeaders(stub({ headers: {} }), stub(head)).includes('Meridian-Forwarded')).toBe(isForwarded);
   });
 });

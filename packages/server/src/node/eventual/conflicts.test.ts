@@ -87,7 +87,7 @@ describe('a write that rejects overlaps', () => {
 
   it.each([
     ['shortened', 1_000, 'CONDITION_FAILED'],
-    ['prolonged', 600_000, 'no error'],
+    ['prolonged', 600_000, 'CONDITION_FAILED'],
   ])('does not undo a TTL that its region has %s', (_how, ttlMs, code) =>
     onCluster(THREE_REGIONS, async (cluster) => {
       const put = (context?: string) => {

@@ -1,14 +1,18 @@
 import { MeridianError } from '@meridian/core/base/errors';
-import type { NodeName, RecordKey } from '@meridian/core/base/ids';
+import { type NodeName, type RecordKey, storeNameOf } from '@meridian/core/base/ids';
+import { EMPTY_VECTOR, sequenceIn, type VersionVector } from '@meridian/core/record/causality/version-vector';
+import { decodeVector } from '@meridian/core/record/codec/record-codec';
 import type { Peer } from '../cluster/peer.ts';
-import type { RunningRequest } from '../runtime/deadline.ts';
-import { PEER_TIMEOUT_MS } from '../runtime/limits.ts';
+import { Deadline, type RunningRequest } from '../runtime/deadline.ts';
+import { outcomeUnknown } from '../runtime/errors.ts';
+import { PEER_TIMEOUT_MS, PING_MS } from '../runtime/limits.ts';
 import { sleep } from '../runtime/timing.ts';
 import type { NodeContext } from '../store/context.ts';
 import { changedSinceReadError, type KeyAccess } from '../store/writes/next-record.ts';
 import { type AnnouncementContext, Announcements } from './announcements.ts';
 import { type DeciderContext, neighboursOf, replicasInDeciderOrder } from './deciders.ts';
 import {
+  fetchFrom,
   mayLagNeighbours,
   NEIGHBOUR_FETCH_TIMEOUT_MS,
   untilNeighboursConnect,
@@ -93,6 +97,34 @@ export class Handover {
     } finally {
       this.#committing.delete(committing);
     }
+  }
+
+  /** Whether this node has missed so many pings during a request that its neighbours may have taken over. */
+  wasFrozenDuring({ deadline: { startedAtMs } }: RunningRequest): boolean {
+    const { clock, peers, sleeps } = this.#context;
+    return peers.wasPausedSince(startedAtMs) || sleeps.sleptSinceMs(startedAtMs, clock.monotonicMs()) > PING_MS;
+  }
+
+  /**
+   * Call this before a write is acknowledged, if `wasFrozenDuring` holds. A neighbour may have decided the key without
+   * that write, and only one of the two clients may be told of success.
+   * @throws OUTCOME_UNKNOWN if a neighbour has made a write of one of the keys that this one does not follow
+   */
+  async ensureNotReplaced(written: ReadonlyMap<RecordKey, VersionVector>, request: RunningRequest): Promise<void> {
+    const keys = [...written.keys()];
+    const neighbours = this.#neighboursOf(keys);
+    const stores = new Set(keys.flatMap((key) => neighboursOf(this.#context, key).map(({ store }) => store)));
+    // A neighbour's acknowledged write is on a majority of the region, and this store is not part of it.
+    const needed = Math.ceil(stores.size / 2);
+    const deadline = new Deadline(this.#context.clock, 4 * NEIGHBOUR_FETCH_TIMEOUT_MS);
+    const responses = await fetchFrom(this.#context, neighbours, needed, keys, { ...request, deadline });
+    for (const [key, bytes] of responses.flat())
+      for (const [store, sequence] of decodeVector(bytes))
+        if (stores.has(storeNameOf(store)) && sequence > sequenceIn(written.get(key) ?? EMPTY_VECTOR, store))
+          throw outcomeUnknown(
+            'This node was paused during the write, and another replica of its region has written the key meanwhile.',
+            {},
+          );
   }
 
   /** This store's position among its neighbours, in the order of their names, from 1. */

@@ -32,7 +32,7 @@ it.each([
       status: { mayVote },
       clusterClock: { wallMs: () => 200 },
       catalog: { byId: () => (isDropped ? 'dropped' : { mode: 'eventual' }), layout: { epoch: 0 } },
-      localStore: { removalSummaryOf: () => removed },
+      localStore: { removalSummaryOf: () => removed, blindDeletes: { has: () => false } },
       peers: { otherStores: () => [], nodesSharingOwnStore: () => [] },
     });
     const source = new WatchSource(

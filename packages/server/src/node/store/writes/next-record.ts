@@ -316,7 +316,7 @@ function deletedSinceReadError(key: RecordKey): MeridianError {
 export function changedSinceReadError(key: RecordKey): MeridianError {
   return new MeridianError(
     'CONDITION_FAILED',
-    'The key has changed since it was read. Nothing was written. Read the key again, then retry. To store concurrent values instead, set the overlap to "keep".',
+    'The key has changed since it was read. Nothing was written. Read the key again, then retry.',
     {
       key: plainKeyOf(key),
     },
