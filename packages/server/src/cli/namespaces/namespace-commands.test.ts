@@ -244,3 +244,11 @@ it('a namespace is atomic only if a flag says so, and shows it', async () => {
   expect((await node.run('namespace show locks')).out).toContain('atomic only yes');
   expect((await node.run('namespace list --dropped --json')).out).toBe('');
 });
+
+it('lists the owner of each Redis database, in a column that only such a list has', async () => {
+  await createShop();
+  expect((await node.run('namespace list')).out).not.toContain('DATABASE OF');
+  await node.run('namespace create shop-1 --database-of shop');
+  const { out } = await node.run('namespace list');
+  for (const line of [/ DATABASE OF$/m, /^shop .* –$/m, /^shop-1 .* shop$/m]) expect(out).toMatch(line);
+});

@@ -99,14 +99,23 @@ async function createNew(client: MeridianClient, name: string, settings: Namespa
   }
 }
 
+/** The columns that a list has only if some namespace has their field. */
+const OPTIONAL_COLUMNS = [
+  {
+    title: 'RESIDENCY',
+    field: 'residency',
+    textOf: ({ residency }: NamespaceInfo): string => residencyText(residency),
+  },
+  { title: 'DATABASE OF', field: 'databaseOf', textOf: ({ databaseOf }: NamespaceInfo): string => databaseOf ?? '–' },
+] as const;
+
 export async function list(flags: ClientFlags & { dropped?: boolean }, dependencies: Dependencies): Promise<void> {
   const client = clientOf(flags, dependencies);
   if (!flags.dropped) {
     const found = await client.namespaces();
-    if (!found.some(({ residency }) => residency))
-      return printTableOrJson(found, COLUMNS, found.map(rowOf), flags, dependencies);
-    const rows = found.map((one) => [...rowOf(one), residencyText(one.residency)]);
-    return printTableOrJson(found, [...COLUMNS, { title: 'RESIDENCY' }], rows, flags, dependencies);
+    const optional = OPTIONAL_COLUMNS.filter(({ field }) => found.some((one) => one[field]));
+    const rows = found.map((one) => [...rowOf(one), ...optional.map(({ textOf }) => textOf(one))]);
+    return printTableOrJson(found, [...COLUMNS, ...optional], rows, flags, dependencies);
   }
   const dropped = await client.droppedNamespaces();
   if (dropped.length > 0 || flags.json)
