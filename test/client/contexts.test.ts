@@ -21,7 +21,7 @@ interface Given {
   readonly namespace?: string;
   readonly overlap?: 'keep';
   readonly ttl?: number | null;
-  readonly expiresAt?: string;
+  readonly expiresAt?: string | null;
 }
 
 /** Writes the key `k`, and returns `ok` or the code of its error. */
@@ -142,6 +142,46 @@ describe('a context is a condition', () => {
   });
 });
 
+describe('a write that cannot depend on a read', () => {
+  const namespace = 'exact';
+  const CALLS: Readonly<Record<string, (options: object) => Promise<unknown>>> = {
+    increment: (options) => db.increment('k', { n: 1 }, options),
+    touch: (options) => db.touch('k', 5, options),
+    update: (options) => db.update('k', () => NEW, { ...options, whole: true }),
+    ...Object.fromEntries(
+      Object.entries({ put: [NEW], delete: [], increment: [{ n: 1 }], merge: [NEW] }).map(([name, given]) => [
+        `tx.${name}`,
+        (options: object) =>
+          db.transaction((tx) => void Reflect.apply(Reflect.get(tx, name), tx, ['k', ...given, options]), {
+            namespace,
+          }),
+      ]),
+    ),
+  };
+
+  it.each(Object.entries(CALLS))('rejects its context: %s', async (_name, call) => {
+    await node.putNamespace(namespace, { mode: 'strong' });
+    const ofMissing = await db.read('k');
+    await Promise.all([db.put('k', { n: 1 }), db.put('k', { n: 1 }, { namespace })]);
+    const found = await db.read('k');
+    for (const options of [ofMissing, found, found.entry!, { context: found.context }])
+      await expect(call(options)).rejects.toMatchObject({
+        figures: { parameter: 'context' },
+        detail: expect.stringContaining('Leave it out'),
+      });
+    for (const entry of [await db.get('k'), await db.get('k', { namespace })])
+      expect(entry).toMatchObject({ value: { n: 1 }, expiresAt: null });
+  });
+
+  it.each([
+    { op: 'increment', increment: 1 },
+    { op: 'touch', ttl: 5 },
+    { op: 'merge', merge: NEW },
+  ])('rejects it in a batch: %j', async (operation) =>
+    expect(await inBatch(operation, { context: (await db.put('k', 1)).context })).toBe('INVALID_BODY'),
+  );
+});
+
 describe('what is undefined for a missing key', () => {
   const CALLS: Readonly<Record<string, (options: object | undefined) => Promise<unknown>>> = {
     put: (options) => db.put('k', NEW, options),
@@ -204,6 +244,8 @@ describe.each(['eventual', 'strong'] as const)('the expiry of a value in a names
       expect(Date.parse(String(await expiryNow()))).toBeLessThan(Date.parse(LATER));
       expect([await write({ ...(await read()), ttl: null }), await expiryNow()]).toEqual(['ok', null]);
       expect(await write(await read())).toBe('ok');
+      await expiring();
+      expect([await write({ ...(await read()), expiresAt: null }), await expiryNow()]).toEqual(['ok', null]);
     },
   );
 
@@ -245,6 +287,21 @@ describe.each(['eventual', 'strong'] as const)('the expiry of a value in a names
     const { expiresAt } = await db.put('k', NEW, { namespace, context: (await expiring()).context });
     expect(Date.parse(String(expiresAt))).toBeLessThan(Date.parse(LATER));
   });
+});
+
+it('gives a raw put advice on the expiry that it can follow', async () => {
+  const send = async (query: string, type = 'text/plain', body = 'two') => {
+    const { context } = await db.put('k', 'one', { contentType: 'text/plain', expiresAt: LATER });
+    const headers = { 'content-type': type, 'meridian-context': context };
+    return (await fetch(`${node.endpoint}/kv/k${query}`, { method: 'PUT', headers, body })).text();
+  };
+  const { detail } = JSON.parse(await send('')) as { detail: string };
+  expect(detail).toMatch(/\?ttl=SECONDS.*\?ttl=null/);
+  await send('?ttl=null');
+  expect(await db.get('k')).toMatchObject({ value: 'two', expiresAt: null });
+  const envelope = /\{.*\}/.exec(detail)?.[0].replace('BASE64', btoa('two')).replace('TYPE', 'text/plain');
+  await send('', 'application/json', envelope);
+  expect(await db.get('k')).toMatchObject({ value: 'two', contentType: 'text/plain', expiresAt: LATER });
 });
 
 it('tells a user of the command line which flags state the expiry', async () => {

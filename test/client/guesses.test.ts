@@ -68,17 +68,29 @@ describe('a put in a transaction', () => {
     expect((await db.get('login'))?.value).toBe(1);
   });
 
-  it('keeps no expiry with keepTtl, and gives only a missing key the TTL', async () => {
+  it('keeps no expiry with keepTtl, and gives only a missing key the default TTL', async () => {
     await db.put('lasting', 1);
+    await node.putNamespace('exact', { mode: 'strong', defaultTtlSeconds: 60 });
     await db.transaction(async (tx) => {
       await tx.getMany(['lasting', 'missing']);
-      for (const key of ['lasting', 'missing']) tx.put(key, 2, { keepTtl: true, ttlSeconds: 60 });
+      for (const key of ['lasting', 'missing']) tx.put(key, 2, { keepTtl: true });
     });
     expect(await db.getMany(['lasting', 'missing'])).toMatchObject([
       { expiresAt: null },
       { expiresAt: expect.any(String) },
     ]);
   });
+
+  it.each([{ ttlSeconds: 5 }, { ttl: 5 }, { ttlSeconds: null }, { expiresAt: '2200-01-31T12:00:00Z' }])(
+    'cannot both keep the expiry and set %j',
+    async (expiry) => {
+      const both = db.transaction(async (tx) =>
+        tx.put('login', (await tx.get<number>('login'))! + 1, { keepTtl: true, ...expiry }),
+      );
+      await expect(both).rejects.toMatchObject({ code: 'INVALID_PARAMETER', figures: { parameter: 'keepTtl' } });
+      expect((await db.get('login'))?.value).toBe(1);
+    },
+  );
 
   it.each(['unread', 'merged'])('cannot keep the expiry of a key that is %s', async (how) => {
     const keeping = db.transaction(async (tx) => {

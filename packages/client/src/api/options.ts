@@ -124,7 +124,7 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
    */
   readonly context?: string | undefined;
   /**
-   * What happens if the key was written since the read that returned `context`.
+   * What happens if the key was written since the read that returned `context`. All values but `keep` need a `context`.
    * - `refuse` (default): the write fails with CONDITION_FAILED if the region of this write has put or deleted the key or merged
    *   fields into it, or if the key has expired and been recreated. A put also fails if that region has changed the TTL.
    *   That region's increments are added to the numbers that a put writes. If that is impossible, as in a delete, the write fails.
@@ -138,7 +138,8 @@ export interface WriteOptions extends RequestOptions, WriteConditions {
 /**
  * The result of `read` can be passed as these options, as in `put(key, newValue, found)`. The write then replaces the
  * entry's `value`, and keeps its media type and expiry. If the entry has `siblings` (concurrent values), only the first
- * is replaced, which is that `value`. The result of `get` is rejected, because a missing key has none.
+ * is replaced, which is that `value`. An entry from `get` is rejected: for a missing key, `get` returns `undefined`,
+ * and the write then has no condition.
  */
 export interface PutOptions extends WriteOptions, WithSchema {
   /** The media type of a value that is text, or base64 with `encoding`. Without it, the value is JSON. */
@@ -155,10 +156,12 @@ export interface DeleteOptions extends Omit<WriteOptions, 'ttlSeconds' | 'ttl' |
   readonly valueContext?: string | undefined;
 }
 
-/** Options of a partial update, which needs no `context`: it never replaces what others have written. */
+/** Options of a partial update, which applies to the current value. Only a merge takes a `context`. */
 export type EditOptions = RequestOptions & Omit<WriteConditions, 'ifNoneMatch'>;
 
 export interface MergeOptions extends EditOptions, Pick<WriteOptions, 'ttl' | 'ttlSeconds'> {
+  /** The `context` of your read. The merge fails with CONDITION_FAILED if the key was written since. */
+  readonly context?: string | undefined;
   /** Creates the key if it has no value. Such a merge also survives a concurrent delete, so omit this where a delete must win. */
   readonly create?: boolean | undefined;
 }

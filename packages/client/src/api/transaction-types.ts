@@ -58,7 +58,7 @@ type Ttl = 'ttlSeconds' | 'ttl';
 export interface TransactionPutOptions extends Pick<PutOptions, Ttl | 'expiresAt' | 'contentType' | 'encoding'> {
   /**
    * Keeps the expiry of the value that the transaction has read or put, also if that never expires. If the key has no
-   * value, `ttlSeconds` or `expiresAt` applies, or else the namespace's default.
+   * value, the namespace's default applies. It cannot be combined with `ttlSeconds` or `expiresAt`.
    */
   readonly keepTtl?: boolean | undefined;
 }

@@ -17,8 +17,15 @@ function namesOf<Given>(names: Record<keyof Given, true>): readonly (keyof Given
 // Groups of option names that several calls share, in the form that `namesOf` takes.
 const requestFields = { namespace: true, consistency: true, timeoutMs: true, signal: true } as const;
 const ttlFields = { ttlSeconds: true, ttl: true } as const;
-const conditionFields = { context: true, ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
-const write = { ...requestFields, ...ttlFields, ...conditionFields, expiresAt: true, overlap: true } as const;
+const conditionFields = { ifMatch: true, ifNoneMatch: true, idempotencyKey: true } as const;
+const write = {
+  ...requestFields,
+  ...ttlFields,
+  ...conditionFields,
+  context: true,
+  expiresAt: true,
+  overlap: true,
+} as const;
 const mediaFields = { contentType: true, encoding: true } as const;
 
 export const CLIENT = namesOf<Options.ClusterOptions>({
@@ -83,6 +90,7 @@ export const WRITE = namesOf<Options.WriteOptions>(write);
 export const DELETE = namesOf<Options.DeleteOptions>({
   ...requestFields,
   ...conditionFields,
+  context: true,
   overlap: true,
   valueContext: true,
 });
@@ -120,7 +128,7 @@ export const EDIT = namesOf<Options.RequestOptions & Pick<Options.WriteOptions, 
 });
 export const MERGE: Accepted = [
   ...EDIT,
-  ...namesOf<Omit<Options.MergeOptions, keyof Options.EditOptions>>({ ...ttlFields, create: true }),
+  ...namesOf<Omit<Options.MergeOptions, keyof Options.EditOptions>>({ ...ttlFields, context: true, create: true }),
 ];
 export const INCREMENT: Accepted = [
   ...EDIT,

@@ -2,7 +2,7 @@
 
 import type { Accepted } from './accepted-options.ts';
 import { plainOptions } from './option-validators.ts';
-import { rejectContextOfMissingKey, rejectOptionalEntry, withReadValue } from './read-results.ts';
+import { rejectContextOfMissingKey, rejectOptionalEntry, rejectUnusedContext, withReadValue } from './read-results.ts';
 import { invalidArgumentError, isRecord } from './validators.ts';
 
 type GivenOptions = Readonly<Record<string, unknown>>;
@@ -53,6 +53,17 @@ const METHODS_FOR_MAP: ReadonlySet<string> = new Set(['get', 'read', 'getRaw', '
 /** The calls that replace what their context names, and so depend on it. */
 const REPLACING_METHODS: ReadonlySet<string> = new Set(['put', 'putText', 'putRaw', 'delete', 'merge']);
 
+/** The writes of one key that take no context. */
+const CONTEXT_FREE_METHODS: ReadonlySet<string> = new Set([
+  'increment',
+  'touch',
+  'update',
+  'tx.put',
+  'tx.delete',
+  'tx.increment',
+  'tx.merge',
+]);
+
 /**
  * Validates a call's options, which no compiler has checked in plain JavaScript, and returns a validated copy, made
  * by `plainOptions`. Translates other clients' TTL options.
@@ -83,6 +94,7 @@ export function validateOptions<Options extends object>(
 
 function withoutUnknownOptions(method: string, given: GivenOptions, names: readonly string[]): GivenOptions {
   if (names.includes('context')) rejectOptionalEntry(method, given);
+  else if (CONTEXT_FREE_METHODS.has(method)) rejectUnusedContext(method, given);
   const options = withOwnTtl(given, names);
   const isResult = isResultOfCall(options, names);
   for (const [name, value] of Object.entries(options))

@@ -23,6 +23,21 @@ export function rejectOptionalEntry(method: string, options: GivenOptions): void
 }
 
 /**
+ * For a write that cannot depend on an earlier read. Ignoring the context would drop the caller's condition.
+ * @throws MeridianRequestError INVALID_PARAMETER
+ */
+export function rejectUnusedContext(method: string, { context }: GivenOptions): void {
+  if (context === undefined) return;
+  const advice = method.startsWith('tx.')
+    ? 'Read the key with `tx.get`, which makes the transaction depend on it.'
+    : 'To write only if the key is unchanged, pass the result of `read` to `put` or `merge`, or use `ifMatch` in a strong namespace.';
+  throw invalidArgumentError(
+    'context',
+    `\`${method}\` has no option \`context\`, and takes no result of a read, because it applies to the current value. Nothing was written. Leave it out. ${advice}`,
+  );
+}
+
+/**
  * If the options of a put are the result of `read`, adds the media type and expiry of the value that was read. Among
  * siblings, the put replaces only that value, because the program may not have looked at the others.
  */

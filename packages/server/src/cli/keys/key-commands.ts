@@ -55,7 +55,7 @@ export function addKeyCommands(root: Command, dependencies: Dependencies): void 
     .addOption(
       new Option(
         '--expires-at <TIME>',
-        'expire the value at this time, such as the "expiresAt" of get --json',
+        'expire the value at this time, such as the "expiresAt" of get --json; null for never',
       ).conflicts('ttl'),
     )
     .option('--context <CONTEXT>', 'fail if the key was written since the read that printed this context')

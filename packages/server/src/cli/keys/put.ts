@@ -65,7 +65,8 @@ async function write(
       EXIT.usage,
       '--create and --if-match are mutually exclusive: --create needs a key that does not exist, and --if-match a key that does. Use only one of them.',
     );
-  const options = { ...parseTtlFlag(flags), expiresAt: flags.expiresAt, ...parseConditionFlags(flags) };
+  const expiresAt = flags.expiresAt === 'null' ? null : flags.expiresAt;
+  const options = { ...parseTtlFlag(flags), expiresAt, ...parseConditionFlags(flags) };
   const value = storedForm(bytes, flags, argument);
   if ('json' in value)
     return flags.create ? client.createText(key, value.json, options) : client.putText(key, value.json, options);

@@ -83,9 +83,13 @@ export const namesAllowedInHeaders = (names: readonly string[]): RequestPart => 
   names,
   advice: (name) => `Send it as the header "${name}".`,
 });
-const namesAllowedInBody = (names: readonly string[]): RequestPart => ({
-  names,
-  advice: (name) => `Send it as "${name}" in the body.`,
+/** In a route with several media types, only a JSON body has fields. Any other is data, such as the value itself. */
+const namesAllowedInBody = (body: unknown): RequestPart => ({
+  names: withoutIgnored(schemaPropertyNames(body)),
+  advice: (name) =>
+    Object.keys((body as ObjectSchema).content ?? {}).length > 1
+      ? `Send it as "${name}" in the body, which must then be an application/json object with the data in a field. A body of another type has no room for options.`
+      : `Send it as "${name}" in the body.`,
 });
 
 /**
@@ -144,9 +148,7 @@ export class UnknownNameError extends MeridianError {
   /** The same error, with advice that also considers the route's other request parts. */
   withAdviceForRoute({ querystring, body, headers }: FastifySchema = {}): UnknownNameError {
     const otherPart =
-      this.#unknown.kind === 'field'
-        ? namesAllowedInQuery(schemaPropertyNames(querystring))
-        : namesAllowedInBody(withoutIgnored(schemaPropertyNames(body)));
+      this.#unknown.kind === 'field' ? namesAllowedInQuery(schemaPropertyNames(querystring)) : namesAllowedInBody(body);
     return new UnknownNameError(this.#unknown, [namesAllowedInHeaders(schemaPropertyNames(headers)), otherPart]);
   }
 }

@@ -94,8 +94,20 @@ async function put(http: HttpContext, request: Request, reply: FastifyReply, wri
   const value = valueOrPromise instanceof Promise ? await valueOrPromise : valueOrPromise;
   const context = contextTokenOf(request) ?? contextOfEnvelope((request.body as RequestEnvelope | undefined) ?? {});
   rejectIgnoredFields(request, [request.body]);
-  const result = await writes.put(namespace, key, value, context, options);
-  sendWriteResult(http, request, reply, result.existed ? 200 : 201, key, result);
+  try {
+    const result = await writes.put(namespace, key, value, context, options);
+    sendWriteResult(http, request, reply, result.existed ? 200 : 201, key, result);
+  } catch (error) {
+    throw request.body === undefined || Buffer.isBuffer(request.body) ? withAdviceForRawBody(error) : error;
+  }
+}
+
+/** The node's advice names the fields of an envelope, which a request whose body is the value cannot have. */
+function withAdviceForRawBody(error: unknown): unknown {
+  if (!(error instanceof MeridianError) || error.figures.reason !== 'expiry-required') return error;
+  const envelope = `{"value": "BASE64", "encoding": "base64", "contentType": "TYPE", "expiresAt": "${String(error.figures.expiresAt)}"}`;
+  const detail = `The value that you read expires, so a put with its context must state the expiry. Nothing was written. To renew it, add ?ttl=SECONDS. To remove it, add ?ttl=null. To keep it, send an envelope as ${JSON_MEDIA} instead of the raw value: ${envelope}.`;
+  return new MeridianError(error.code, detail, error.figures);
 }
 
 function parsePutValue(http: HttpContext, request: Request, key: string): PutValue | Promise<PutValue> {
