@@ -68,7 +68,7 @@ export const WRITES: Readonly<Record<string, Call>> = {
   },
   batch: {
     send: async ({ db }, key, value) => {
-      const [{ status = 0, code = '' } = {}] = await db.batch([{ op: 'put', key, value }]);
+      const { status, code = '' } = (await db.batch([{ op: 'put', key, value }]))[0]!;
       if (status >= 400) throw new Failure(code, code === 'OUTCOME_UNKNOWN');
       return status === 201;
     },
