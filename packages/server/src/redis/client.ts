@@ -1,4 +1,4 @@
-import { namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
+import { namespaceOfDatabase } from '@meridian/core/base/database-names';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { RequestOptions } from '../node/service/request.ts';
 import type { Identity, Service } from '../node/service/service.ts';

@@ -7,7 +7,7 @@
 // - *Alternatives* are other command-line options with which the restore can be run.
 
 import { bytesText, durationText, plural } from '@meridian/client/reports/figures';
-import { adoptionCommand } from '@meridian/core/cluster/definitions/databases';
+import { adoptionCommand } from '@meridian/core/base/database-names';
 import type { Observer, Warning } from '../../restore/contract/dependencies.ts';
 import { type RestoreAlternative, RestoreInterrupted, RestoreRejected } from '../../restore/contract/restore-errors.ts';
 import type { RestoreRisk } from '../../restore/contract/restore-risk.ts';

@@ -3,7 +3,7 @@
 import type { Health, LayoutInfo, MachineFigures, NamespaceInfo } from '@meridian/client/api/types';
 import { type ClusterStatus, concernsOf, warningLines } from '@meridian/client/reports/attention';
 import { bytesText, countText, durationText, namesText } from '@meridian/client/reports/figures';
-import { adoptionCommand, unadoptedDatabases } from '@meridian/core/cluster/definitions/databases';
+import { adoptionCommand, unadoptedDatabases } from '@meridian/core/base/database-names';
 import { mayColocateReplicas } from '@meridian/core/cluster/placement/machines';
 import { isPlacedWithin } from '@meridian/core/cluster/placement/residency';
 import type { FileDigests } from '../../config/file-digests.ts';

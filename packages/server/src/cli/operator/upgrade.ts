@@ -1,7 +1,7 @@
 // Implements `meridian upgrade finish`.
 
 import type { MeridianClient } from '@meridian/client/client';
-import { parseDatabaseName, unadoptedDatabases } from '@meridian/core/cluster/definitions/databases';
+import { parseDatabaseName, unadoptedDatabases } from '@meridian/core/base/database-names';
 import { type ClientFlags, withClient } from '../connection/client.ts';
 import type { Dependencies } from '../dependencies.ts';
 import { CommandFailure, EXIT } from '../exit-codes.ts';

@@ -1,7 +1,7 @@
 // What happens to the numbered Redis databases of a namespace that is dropped, purged or restored. Each has a register
 // of its own, so a failed request can leave some unchanged. Repeating the request completes it.
 
-import { namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
+import { namespaceOfDatabase } from '@meridian/core/base/database-names';
 import {
   definitionAfterDrop,
   definitionAfterPurge,

@@ -1,14 +1,13 @@
 // Looks up the links between namespaces and their numbered Redis databases in this node's catalog.
 
-import { MeridianError } from '@meridian/core/base/errors';
 import {
   adoptionCommand,
-  followsResidency,
-  isLinked,
   namespaceOfDatabase,
   parseDatabaseName,
   unadoptedDatabases,
-} from '@meridian/core/cluster/definitions/databases';
+} from '@meridian/core/base/database-names';
+import { MeridianError } from '@meridian/core/base/errors';
+import { followsResidency, isLinked } from '@meridian/core/cluster/definitions/databases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { KnownDefinitions } from '../store/catalog/known-definitions.ts';
 import { namespaceNotFound } from './namespace-errors.ts';

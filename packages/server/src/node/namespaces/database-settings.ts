@@ -1,7 +1,7 @@
 // The settings that a numbered Redis database takes from its owner. Its residency is never wider than the owner's.
 
+import { parseDatabaseName } from '@meridian/core/base/database-names';
 import { MeridianError } from '@meridian/core/base/errors';
-import { parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import { changeCopyingSettings, type NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';
 import {

@@ -1,7 +1,8 @@
+import { namespaceOfDatabase, parseDatabaseName } from '@meridian/core/base/database-names';
 import { type Figures, MeridianError } from '@meridian/core/base/errors';
 import { type NamespaceId, namespaceIdOf, type RecordKey } from '@meridian/core/base/ids';
 import { ACCESS_DEFINITION_NAME } from '@meridian/core/cluster/definitions/access-definition';
-import { namespaceOfDatabase, parseDatabaseName, withDatabase } from '@meridian/core/cluster/definitions/databases';
+import { withDatabase } from '@meridian/core/cluster/definitions/databases';
 import { LAYOUT_DEFINITION_NAME } from '@meridian/core/cluster/definitions/layout-definition';
 import { withSettings, withVersionsAbove } from '@meridian/core/cluster/definitions/namespace-changes';
 import {

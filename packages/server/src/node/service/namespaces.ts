@@ -1,7 +1,7 @@
 // The service interfaces for creating, changing, dropping and restoring namespaces, and for reading a key's ledger.
 
+import { parseDatabaseName } from '@meridian/core/base/database-names';
 import { MeridianError } from '@meridian/core/base/errors';
-import { parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
 import type { DroppedNamespace } from '@meridian/core/cluster/definitions/namespace-definition';
 import type { Namespace } from '@meridian/core/cluster/placement/namespace';
 import type { NamespaceChange } from '@meridian/core/cluster/placement/namespace-settings';

@@ -1,5 +1,5 @@
 import { type Coroutine, eachWithPauses } from '@meridian/core/base/coroutine';
-import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
+import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/base/database-names';
 import {
   type ChannelSink,
   type Delivery,

@@ -2,7 +2,7 @@
 // as in Redis: -2 means at least two words. Work wrapped in `exclusiveWork` runs while no other command of its
 // connection does.
 
-import { DATABASE_COUNT } from '@meridian/core/cluster/definitions/databases';
+import { DATABASE_COUNT } from '@meridian/core/base/database-names';
 import { DEFAULT_NAMESPACE } from '@meridian/core/cluster/placement/namespace';
 import type { Client } from '../client.ts';
 import { exclusiveWork, fixedReplyWork } from '../execution/work.ts';

@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os';
-import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/cluster/definitions/databases';
+import { DATABASE_COUNT, namespaceOfDatabase } from '@meridian/core/base/database-names';
 import type { StoreUsage } from '../../node/service/status.ts';
 import type { Client } from '../client.ts';
 

@@ -3,7 +3,7 @@
 // does.
 
 import { randomInt } from 'node:crypto';
-import { adoptionCommand, parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
+import { adoptionCommand, parseDatabaseName } from '@meridian/core/base/database-names';
 import type { ListItem } from '../../node/service/key-values.ts';
 import type { Client } from '../client.ts';
 import { ReplySizeTracker } from '../execution/gathering.ts';

@@ -2,7 +2,7 @@
 // Redis: -1 means at least one word.
 
 import { mapWithPauses } from '@meridian/core/base/coroutine';
-import { DATABASE_COUNT } from '@meridian/core/cluster/definitions/databases';
+import { DATABASE_COUNT } from '@meridian/core/base/database-names';
 import { checkKeyEventFlags, KEY_EVENT_FLAGS } from '../channels/key-events.ts';
 import { fixedReplyWork } from '../execution/work.ts';
 import { OK, type Reply, StatusReply } from '../protocol/replies.ts';

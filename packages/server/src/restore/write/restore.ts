@@ -1,5 +1,6 @@
 import type { RestoreCounts, RestoredRecord } from '@meridian/client/api/types';
-import { isLinked, parseDatabaseName } from '@meridian/core/cluster/definitions/databases';
+import { parseDatabaseName } from '@meridian/core/base/database-names';
+import { isLinked } from '@meridian/core/cluster/definitions/databases';
 import { withRetries } from '../../bulk/retry-policy.ts';
 import type { DataLossCaveat, Observer, RestoreCluster, Time } from '../contract/dependencies.ts';
 import { RestoreInterrupted, RestoreRejected } from '../contract/restore-errors.ts';
