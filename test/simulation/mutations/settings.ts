@@ -29,8 +29,8 @@ export const SETTING_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/deciders.ts',
-        find: 'routeAmong(context, namespaceIdOf(keys[0] as RecordKey),',
-        replacement: 'routeAmong(context, keys[0] as never,',
+        find: 'inDeciderOrder(context, namespaceIdOf(key),',
+        replacement: 'inDeciderOrder(context, key as never,',
       },
     ],
     foundBy: seeds('mixed+usual-faults+one-region+plain'),
