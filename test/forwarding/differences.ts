@@ -44,6 +44,8 @@ const CLOCK_IN_VERSION = /17\d{11}(?=\d{3})/g;
 const STRONG_ETAG = /^"v\d/;
 /** Forwarding takes less than this. Two expiry times that a case can cause are further apart. */
 const TOLERANCE_MS = 250;
+/** A long batch that repeats keys takes many round trips, so its last writes are this much later if it is forwarded. */
+const WRITE_TIME_TOLERANCE_MS = 10_000;
 /** By command, how much its numeric reply may differ. */
 const REDIS_TOLERANCES: Readonly<Record<string, number>> = {
   ttl: 1,
@@ -94,5 +96,6 @@ function areEquivalent(name: string, one: string, other: string): boolean {
   if (name === 'etag')
     return STRONG_ETAG.test(one) ? withoutClock(one) === withoutClock(other) : !STRONG_ETAG.test(other);
   if (USED_BYTES.test(one)) return one.replace(USED_BYTES, '') === other.replace(USED_BYTES, '');
-  return TIME.test(one) && Math.abs(Date.parse(one) - Date.parse(other)) <= TOLERANCE_MS;
+  const toleranceMs = name === 'time' ? WRITE_TIME_TOLERANCE_MS : TOLERANCE_MS;
+  return TIME.test(one) && Math.abs(Date.parse(one) - Date.parse(other)) <= toleranceMs;
 }

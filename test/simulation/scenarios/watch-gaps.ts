@@ -79,15 +79,18 @@ export function replicaLagsWhenReadBeginsToWait(): Promise<void> {
   return onCluster({ us: 2, eu: 1 }, async (cluster) => {
     const { time } = cluster;
     await createNamespace(cluster, 'double', { placement: { us: 2 } });
+    await cluster.settle();
+    const decider = (await cluster.put('us-1', 'any', 'value', { in: 'double' })).head.receipt.node;
+    const other = decider === 'us-1' ? 'us-2' : 'us-1';
     const waiting = waitingForValue(8_000);
     for (const key of KEYS) {
       await cluster.settle();
       const beganAtMs = time.nowMs;
       cluster.passes = (from, _to, { kind }) =>
-        from !== 'us-1' || (kind !== 'replicationBatch' && kind !== 'request') || time.nowMs > beganAtMs + 300;
-      const written = codeOf(cluster.put('us-1', key, 'value', { in: 'double' }));
+        from !== decider || (kind !== 'replicationBatch' && kind !== 'request') || time.nowMs > beganAtMs + 300;
+      const written = codeOf(cluster.put(decider, key, 'value', { in: 'double' }));
       await time.sleep(50);
-      await cluster.node('us-2').service.watches.readWhenChanged('double', key, waiting, optionsOf());
+      await cluster.node(other).service.watches.readWhenChanged('double', key, waiting, optionsOf());
       ok(time.nowMs - beganAtMs < 6_000, 'a read waits on after a write that its replica got late');
       await written;
     }
