@@ -21,6 +21,8 @@ export interface Trouble {
   readonly isOfLinks: boolean;
   /** Whether an operator would surely want to be told. */
   readonly isSevere: boolean;
+  /** If set, the trouble has had no effect unless the run's log has this text. */
+  readonly trace?: string;
   readonly begin: Begin;
   /** The requests without which it would not show. */
   readonly needs?: readonly string[];
@@ -154,12 +156,15 @@ function flappingLinks(random: SeededRandom): Trouble {
   return { about, isOfLinks: true, isSevere: true, begin: byTurns(reset, downMs, upMs) };
 }
 
+const STANDSTILL = 'a connection stands still at a large message';
+
 /** A connection stands still at its first large message, until the transport replaces it. */
 export function dropMessagesOver(bytes: number): (cluster: TestCluster, part: Part) => () => void {
   return (cluster, part) =>
     holding(cluster, part, (link, message) => {
       if (messageBytes(encodeMessage(message)) <= bytes) return undefined;
-      const { network } = cluster.simulated;
+      const { log, network } = cluster.simulated;
+      log.push(`${Math.round(cluster.time.nowMs)} ${STANDSTILL}`);
       const connection = network.link(...link);
       return cluster.time.sleep(3_000).then(() => {
         if (network.link(...link) === connection) network.breakConnection(...link);
@@ -176,6 +181,8 @@ function droppedLargeMessages(random: SeededRandom): Trouble {
     about: `links that drop messages over ${bytes} bytes`,
     isOfLinks: true,
     isSevere: true,
+    // Large values need not cross the link between two replicas of which neither decides.
+    trace: STANDSTILL,
     begin: dropMessagesOver(bytes),
     needs: ['large put'],
   };

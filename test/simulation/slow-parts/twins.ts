@@ -66,10 +66,12 @@ export async function runSeed(seed: number): Promise<TwinRuns> {
     (responses) => worseThan(responses, [slow.before], 0).length === 0,
   );
   const dead = isUnharmed ? slow : await play(plan, trouble.isOfLinks ? cutLinks : killNode, []);
+  const { trace } = trouble;
+  const hasHadEffect = trace === undefined || story.some((line) => line.includes(trace));
   const findings = [
     ...worseThan(slow.during, [dead.during, slow.before]).map((line) => `worse than if it were dead: ${line}`),
     ...worseThan(slow.after, [dead.during, slow.before], 0).map((line) => `afterwards: ${line}`),
-    ...(trouble.isSevere && !slow.isNamed ? ['the status does not name it'] : []),
+    ...(trouble.isSevere && hasHadEffect && !slow.isNamed ? ['the status does not name it'] : []),
     ...slow.atEnd,
     ...(isUnharmed ? [] : dead.atEnd.map((line) => `if it is dead: ${line}`)),
   ];
