@@ -96,6 +96,9 @@ function areEquivalent(name: string, one: string, other: string): boolean {
   if (name === 'etag')
     return STRONG_ETAG.test(one) ? withoutClock(one) === withoutClock(other) : !STRONG_ETAG.test(other);
   if (USED_BYTES.test(one)) return one.replace(USED_BYTES, '') === other.replace(USED_BYTES, '');
+  // An error can quote the expiry that the client has read.
+  const [parts, otherParts] = [one.split('"'), other.split('"')];
+  if (name === 'detail' && parts.length > 1) return differences(parts, otherParts, name).length === 0;
   const toleranceMs = name === 'time' ? WRITE_TIME_TOLERANCE_MS : TOLERANCE_MS;
   return TIME.test(one) && Math.abs(Date.parse(one) - Date.parse(other)) <= toleranceMs;
 }
