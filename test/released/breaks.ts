@@ -69,7 +69,7 @@ export const BREAKS: readonly Break[] = [
       'merges siblings in an update',
     ].map((difference): Break => ({ pin, difference, changelog: 'a context is a condition' })),
   ),
-  { pin: 'client program', difference: 'writes back what it read', changelog: 'reject the result of `get`' },
+  { pin: 'client program', difference: 'writes back what it read', changelog: 'reject an entry from `get`' },
 ];
 
 export const ADVICE = `A program that follows the manual of ${NEWEST} would break. Make it work again, or list the break in test/released/breaks.ts. Remove a listed break that no longer exists.`;
