@@ -18,7 +18,7 @@ export const STEP_MUTATIONS: Readonly<Record<string, Mutation>> = {
     edits: [
       {
         file: 'packages/server/src/node/eventual/record-writes.ts',
-        find: 'localStore.writeAtomically(all, countRead)',
+        find: 'localStore.writeAtomically(accesses, countRead)',
         replacement: 'Promise.all(all.map((one) => localStore.writeAtomically([one]))).then((each) => each.flat())',
       },
     ],

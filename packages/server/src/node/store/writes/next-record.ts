@@ -37,6 +37,8 @@ import { RECORD_BYTES_MAX } from '../../runtime/limits.ts';
 export interface KeyWrite<MutationType = Mutation> extends RecordWrite<MutationType> {
   /** Limits until when the write may be applied. Set if another node has forwarded the write. */
   readonly permit?: WritePermit | undefined;
+  /** Set at level strong, where a delete that reports a missing key must have no effect. */
+  readonly isLinearizable?: boolean | undefined;
 }
 
 /**
@@ -124,7 +126,7 @@ export function computeNextRecord(
   // store a tombstone even if there is no value here, or those writes would survive it.
   const deletesUnseen = context !== undefined && !descends(baseRecord?.vector ?? EMPTY_VECTOR, coveringVector(context));
   // Under last writer wins, the tombstone must also win over earlier writes that neither client nor store has seen.
-  const mayHideUnseen = parameters.ledgerPolicy !== undefined && stored.isReplicated;
+  const mayHideUnseen = !write.isLinearizable && parameters.ledgerPolicy !== undefined && stored.isReplicated;
   // A delete also replaces a corrupt record, and an expired value, so that its bytes are removed from all replicas. The
   // result still reports that there was no value.
   const mustApplyMutation =
